@@ -20,8 +20,8 @@ from unittest.mock import patch
 
 from benchmarks.spaces import table
 from checker import Bounds, Report, check
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.spaces import Space
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.spaces import Space
 from checker.search.methods import FullMethod, Method, ProofMethod, ReducedMethod
 from checker.search.portfolio import Portfolio
 from examples import lamport_mutex, raft_core

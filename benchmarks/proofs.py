@@ -22,7 +22,7 @@ from unittest.mock import patch
 from checker import Report
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import never_stop
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.system import RaftSystem
 from scenarios.commands.check import read_command_line, searching
 from scenarios.commands.check.deadlines import CommandClock
 from scenarios.commands.check.progress import PartialResults

@@ -59,12 +59,12 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
     from checker.raft.adapter.spellings import message_fields
-    from checker.raft.application_contract import check_application
+    from checker.raft.builtin.application_contract import check_application
+    from checker.raft.builtin.system import RaftSystem
+    from checker.raft.builtin.timers import votes_restart_the_timer
     from checker.raft.lab import lab_adapter
     from checker.raft.mutants import MUTANTS, find_mutant
     from checker.raft.simulation.cluster import open_cluster, promised_properties
-    from checker.raft.system import RaftSystem
-    from checker.raft.timers import votes_restart_the_timer
     from checker.regression import check_schedule
     from checker.traces.minimise import minimise
     from checker.traces.replay import Execution, replay

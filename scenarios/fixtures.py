@@ -20,7 +20,7 @@ from checker.model.system_info import record_for_pytest
 from checker.traces.trace import Trace
 
 if TYPE_CHECKING:
-    from checker.raft.watched_cluster import WatchedCluster
+    from checker.raft.builtin.watched_cluster import WatchedCluster
     from raftframe import StandardStateMap
     from scenarios.runner import InstanceResult
     from scenarios.session import ScenarioSession
@@ -148,7 +148,7 @@ def pausing_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Wa
     default it has three servers with a `RecordingApp`. `properties` replaces Raft's own. The cluster is stopped after
     the test.
     """
-    from checker.raft.watched_cluster import WatchedCluster
+    from checker.raft.builtin.watched_cluster import WatchedCluster
     from raftframe import RecordingApp, StandardStateMap
 
     runs, clusters = _runs_of(request), list[WatchedCluster]()

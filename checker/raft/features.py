@@ -202,7 +202,7 @@ def command_features(
     """Yield the *operations* that a client sends in turn. They are expected if the user checks an application."""
     views = (one.view for one in properties if isinstance(one, Invariant))
     is_own = origin_of(type(own_app(app)).__module__) == "foreign"
-    is_own = is_own or any(getattr(view, "__module__", None) == "checker.raft.application" for view in views)
+    is_own = is_own or any(getattr(view, "__module__", None) == "checker.raft.builtin.application" for view in views)
     texts = [str(one) for one in operations]
     sent = texts[: max(1, bounds.of("commands"))]
     for text in dict.fromkeys(sent):

@@ -11,7 +11,14 @@ from typing import Any, Final
 from attrs import NOTHING, fields
 
 _PACKAGE: Final = Path(__file__).parents[1]
-_RENAMED_MODULES: Final = {"checker.objects.views": "checker.objects.views.object_view"}
+_RENAMED_MODULES: Final = {  # these have changed their name, or several modules have it now
+    "checker.objects.views": "checker.objects.views.object_view",
+    "checker.raft.builtin_reader": "checker.raft.builtin.reader",
+    "checker.raft.properties": "checker.raft.builtin.properties",
+    "checker.raft.recovery": "checker.raft.builtin.recovery",
+    "checker.raft.system": "checker.raft.builtin.system",
+    "checker.raft.timers": "checker.raft.builtin.timers",
+}
 _GROWN_CLASSES: Final = {  # a missing field gets its default, which must be a constant
     "checker.objects.world.network.packets": ("Datagram", "Segment"),
     "checker.raft.adapter.properties": ("_Commit", "_Seen"),

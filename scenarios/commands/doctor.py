@@ -75,7 +75,7 @@ def _engine() -> Iterator[DoctorCheck]:
     """Explore a small space twice. The fast search must count the same states as the exact one."""
     from checker.explore import ExactStates, Full, check
     from checker.model.system import Bounds
-    from checker.raft.properties import RAFT_PROPERTIES
+    from checker.raft.builtin.properties import RAFT_PROPERTIES
     from scenarios.commands.systems import raft_system
 
     system = raft_system(servers=2, app="bank", operations=(), state_map=None, options={})

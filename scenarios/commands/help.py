@@ -109,7 +109,7 @@ def _pages() -> dict[str, Path]:
 
 
 def _print_table(topic: str, as_json: bool) -> None:
-    from checker.raft.reference import TABLES
+    from scenarios.raft.builtin.reference import TABLES
 
     rows, lines = TABLES[topic]
     if as_json:

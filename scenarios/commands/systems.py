@@ -13,7 +13,7 @@ import attrs
 from checker.errors import USER_ERRORS, CheckerError, UsageError, did_you_mean
 from checker.model.step_runner import describe_error
 from checker.model.support.own_code import file_of_module
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.system import RaftSystem
 from raftframe import Options
 from scenarios.language.terms import Span
 from scenarios.raft.builtin.setup import find_application, find_states, parse_options, rules_option

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from checker.model.describing.description import assignments
-from checker.raft.system import RaftServer
+from checker.raft.builtin.system import RaftServer
 from checker.traces.fitting import cut_line
 from scenarios.editor.state_fields import fields_of_state
 from scenarios.language.tree import Statement

@@ -18,7 +18,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.models import SequentialModel
 from checker.linearizability.short import last_return_reached
 from checker.model.describing.debugging import DEBUGGING
-from checker.raft.client_history import orders_after
+from checker.raft.builtin.client_history import orders_after
 from raftframe import Command
 from raftframe import effects as fx
 from raftframe.api import AppAPI

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.simulation.recheck import RecoveryCheck
-from checker.raft.system import RaftSystem
 from checker.search.report import Counterexample
 from checker.traces.lines import fold_text
 from checker.traces.trace import Trace

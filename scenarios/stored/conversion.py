@@ -33,8 +33,9 @@ RENAMED: Final = {  # marks, and then mutants
 }
 _IDLE_OPTIONS: Final = ("fair", "strategy", "symmetry")  # of a search; these and the next had no effect
 _IDLE_LIMITS: Final = ("memory", "messages", "partitions")
+_MOVED: Final = r"\bchecker\.raft\.(properties|timers):"  # modules that a saved run names under `invariant:`
 _OLD_WORD: Final = re.compile(
-    "|".join([*RENAMED, *_IDLE_OPTIONS, *_IDLE_LIMITS, "opt_out", "short elapse", "CountingS", "power_f"])
+    "|".join([*RENAMED, *_IDLE_OPTIONS, *_IDLE_LIMITS, "opt_out", "short elapse", "CountingS", "power_f", _MOVED])
 )
 _NAME: Final = re.compile(rf"{STRING}|(?<![:.])\b(?:{'|'.join(RENAMED)})\b")
 _OPT_OUT: Final = re.compile(r'\bopt_out(?= *= *"?(?:backpressure|stream_ends|silent_peers|late_writes)\b)')
@@ -131,6 +132,7 @@ class Conversion:
         for line in layout.header:
             code = _OPT_OUT.sub("without", line.code) if line.key == "settings" else line.code
             code = _renamed(code) if line.key in ("state_map", "param") and "system" not in headers else code
+            code = re.sub(_MOVED, r"checker.raft.builtin.\1:", code) if line.key == "invariant" else code
             yield line, code.replace("scenarios.raft.store:CountingStore", "scenarios.stored.apps:CountingStore")
         is_older = _is_saved(headers) and "release" not in headers  # than 1.0
         # Only a run with the long tick as its `elapse` was saved with `short elapse`.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from checker.raft.system import OperatorEvent, Request
+from checker.raft.builtin.system import OperatorEvent, Request
 from raftframe import Role
 from raftframe.events import Reconfigure
 from raftframe.membership import Change

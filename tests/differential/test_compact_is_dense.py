@@ -14,7 +14,7 @@ from checker.engine.tables import sparse
 from checker.engine.walks import RandomWalks
 from checker.explore import ExactStates, Full, Limits, Reduced, Report, check
 from checker.model.system import Bounds, System
-from checker.raft.spaces import Space
+from checker.raft.builtin.spaces import Space
 from examples.raft_core import election_safety, raft_core
 from tests.example_counts import examples
 

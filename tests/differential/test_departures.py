@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from checker.model.system import Reference
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.system import RaftSystem
 from scenarios.language.loader import load
 from scenarios.runner import run_loaded
 from tests.tidy.repository import ROOT

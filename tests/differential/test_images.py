@@ -13,7 +13,7 @@ from checker.model import renaming
 from checker.model.renaming import rename_actors
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, Event, EventKind, State, Step
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.system import RaftSystem
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 

@@ -19,8 +19,8 @@ from checker.model import sample
 from checker.model.properties import Invariant, Monitor, StepRule
 from checker.model.state_space import DROPS, DUPLICATES, GlobalState, StateSpace
 from checker.model.system import Bounds
-from checker.raft.spaces import Space
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import RaftSystem
 from checker.traces.replay import Properties
 from raftframe import Options
 

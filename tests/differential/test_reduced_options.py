@@ -11,8 +11,8 @@ import pytest
 from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Reduced
 from checker.model.system import ActorId, State
-from checker.raft.spaces import Space
-from checker.raft.system import RaftServer
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import RaftServer
 from raftframe import Options
 
 from .option_cases import CASES

@@ -9,8 +9,8 @@ from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model import sample
 from checker.model.state_space import StateSpace
 from checker.model.system import Bounds
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.spaces import Space
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.spaces import Space
 from raftframe import Options
 from tests.example_counts import examples
 

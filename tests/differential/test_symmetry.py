@@ -19,9 +19,9 @@ from checker.model.properties import StepRule
 from checker.model.sample import Sample
 from checker.model.state_space import NETWORKS, Content, EventFilter, Fifo, GlobalState, StateSpace
 from checker.model.system import ActorId, Bounds, Deliver, Disconnected, Event, EventKind, Local, State, Step, Steps
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.spaces import Space
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import RaftSystem
 from checker.traces.replay import Properties
 from examples.raft_core import Role, election_safety, raft_core
 from raftframe import Options, StandardStateMap

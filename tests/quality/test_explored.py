@@ -16,9 +16,9 @@ from attrs import evolve, field, frozen
 from checker.explore import Full, Limits, check
 from checker.model.properties import Predicate
 from checker.model.system import ActorId, State
-from checker.raft.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
-from checker.raft.spaces import Space
-from checker.raft.system import OperatorEvent, RaftServer, Request
+from checker.raft.builtin.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import OperatorEvent, RaftServer, Request
 from raftframe import Options, Role, ServerState
 from raftframe.api.app import RecordingInParts
 from raftframe.events import Reconfigure, SendSnapshot

@@ -9,10 +9,10 @@ from attrs import evolve, fields
 
 from checker.explore import Limits, Report, check
 from checker.model.state_space import Action, GlobalState
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.mutants.sources import SOURCES
-from checker.raft.spaces import Space
-from checker.raft.system import RaftSystem
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.replay import replay
 from checker.traces.trace import Trace

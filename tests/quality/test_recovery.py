@@ -11,10 +11,17 @@ from attrs import evolve
 from checker.engine.watchdog import Limits
 from checker.errors import UsageError
 from checker.model.temporal import AlwaysEventually, EventuallyAlways
+from checker.raft.builtin.recovery import (
+    EQUAL_LOGS,
+    LEADER,
+    MAJORITY,
+    RecoveryProperty,
+    check_recovery,
+    cluster_condition,
+)
+from checker.raft.builtin.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.mutants import find_mutant
-from checker.raft.recovery import EQUAL_LOGS, LEADER, MAJORITY, RecoveryProperty, check_recovery, cluster_condition
-from checker.raft.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders
-from checker.raft.system import RaftSystem
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from checker.raft.properties import state_machine_safety
+from checker.raft.builtin.properties import state_machine_safety
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load, load_if_fit

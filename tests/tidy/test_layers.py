@@ -58,7 +58,7 @@ def test_the_general_checker_imports_no_raft() -> None:
     }
 
     wrong = [
-        f"{module} imports {name}: that belongs in checker.raft.system"
+        f"{module} imports {name}: that belongs in checker.raft.builtin.system"
         for module, path in explores.items()
         for name in sorted(imports(path))
         if name.partition(".")[0] == "raftframe" and not name.startswith(NO_RAFT)

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from checker.raft.reference import TABLES
+from scenarios.raft.builtin.reference import TABLES
 
 from .repository import ROOT, files, modules, shown, tree
 from .terms import STANDARD_TERMS

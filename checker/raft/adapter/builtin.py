@@ -12,9 +12,9 @@ from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.timers import joined
-from checker.raft.builtin_reader import read_message
+from checker.raft.builtin.reader import read_message
+from checker.raft.builtin.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.raft.features import ENOUGH_SESSIONS, EVENTS, EXPIRIES, FEATURES, PORTABLE_FEATURES, features_with
-from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import effects as fx
 from raftframe import events as ev

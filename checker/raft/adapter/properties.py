@@ -18,7 +18,7 @@ from checker.model.properties import Invariant, Monitor, MonitorMove, Property, 
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
 from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
-from checker.raft import properties as builtin
+from checker.raft import properties as shared
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation
@@ -125,7 +125,7 @@ def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) ->
         votes = tuple(vote for vote in votes if vote != (candidate, term, candidate))
     if any((f"{voter}{excuse}", term, candidate) in votes for excuse in (_FOLLOWS, _FAILED)):
         return MonitorMove(votes)
-    return builtin.one_vote_per_term.advance(votes, told)
+    return shared.remember_vote(votes, told)
 
 
 # What was ever committed (§5.4)
@@ -201,7 +201,7 @@ def _remember_commits(known: tuple[_Commit, ...], news: tuple[Any, ...]) -> Moni
             other = "another one" if first.term == commit.entry.term else f"one of term {first.term}"
             what = f"at index {commit.index} an entry of term {commit.entry.term}"
             reason = f"{actor} committed {what}, where {other} was committed before"
-            return MonitorMove(known, builtin.with_commands(reason, {actor: commit.entry, "before": first}))
+            return MonitorMove(known, shared.with_commands(reason, {actor: commit.entry, "before": first}))
     if base_index in by_index and by_index[base_index].entry.term != base_term:
         what = f"at index {base_index} in term {base_term}, where an entry of term {by_index[base_index].entry.term}"
         return MonitorMove(known, f"{actor} has a snapshot that ends {what} was committed before")
@@ -582,14 +582,14 @@ def safety_properties(reader: Reader, features: Collection[str] = ()) -> tuple[P
         linearizable = Monitor("linearizable", _SeenCommands(), _session_news, _follow_sessions)
         clients = StepRule("applied_once", _applied_once), linearizable
     return (
-        builtin.election_safety,
+        shared.election_safety,
         Monitor("one_vote_per_term", (), partial(_vote_told, reader), _remember_vote),
-        builtin.leader_append_only,
-        builtin.log_matching,
-        evolve(builtin.leader_completeness, check=_leaders_are_complete, monitor=state_machine_safety),
+        shared.leader_append_only,
+        shared.log_matching,
+        Invariant("leader_completeness", _leaders_are_complete, shared.led_log, state_machine_safety),
         state_machine_safety,
-        Invariant("commit_on_majority", _commits_are_on_majority, builtin.log_matching.view, state_machine_safety),
+        Invariant("commit_on_majority", _commits_are_on_majority, shared.log_matching.view, state_machine_safety),
         StepRule("monotonic_term", _term_never_falls),
-        evolve(builtin.applied_states_match, view=_replica),
+        Invariant("applied_states_match", shared.replicas_agree, _replica),
         *clients,
     )

@@ -6,8 +6,8 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.raft.builtin.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
 from checker.raft.mutants.base import Mutant, change_order
-from checker.raft.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
 from raftframe import Options, ServerState
 from raftframe.completions import StorageCompleted
 from raftframe.events import WriteFailed

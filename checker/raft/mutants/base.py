@@ -9,9 +9,9 @@ from typing import Final, TypeVar
 from attrs import evolve, field, frozen
 
 from checker.model.properties import Predicate
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import OperatorEvent, RaftSystem
 from checker.raft.mutants.sources import SOURCES
-from checker.raft.spaces import Space
-from checker.raft.system import OperatorEvent, RaftSystem
 from raftframe import Options, Role, StandardStateMap
 from raftframe.api import AppAPI
 from raftframe.events import Reconfigure, WriteFailed

@@ -6,8 +6,8 @@ from collections.abc import Collection
 
 from attrs import evolve
 
+from checker.raft.builtin.properties import match_index_is_true
 from checker.raft.mutants.base import S1_LEADS, Mutant
-from checker.raft.properties import match_index_is_true
 from raftframe import Command, Configuration, ServerState
 from raftframe.effects import AppendToLog, Write
 from raftframe.entries import Noop

@@ -8,8 +8,8 @@ from attrs import evolve
 
 from checker.model.properties import StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.raft.builtin.properties import RAFT_PROPERTIES, server_of
 from checker.raft.mutants.base import Mutant
-from checker.raft.properties import RAFT_PROPERTIES, server_of
 from raftframe import Configuration, DurableState, Log, ServerState, quorum
 from raftframe.effects import WriteTermAndVote
 from raftframe.ids import ServerId, Term

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from checker.raft.builtin.properties import match_index_is_true
 from checker.raft.mutants.base import Mutant
-from checker.raft.properties import match_index_is_true
 from raftframe import Options
 from raftframe.messages import AppendEntries, AppendEntriesResponse
 from raftframe.server_state import Progress

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from checker.raft.builtin.system import Request
 from checker.raft.mutants.base import Mutant
-from checker.raft.system import Request
 from raftframe import DurableState, Options, ServerState
 from raftframe.messages import Message
 from raftframe.states import BaseState

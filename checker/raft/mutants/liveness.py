@@ -13,8 +13,8 @@ from attrs import evolve
 
 from checker.model.properties import Predicate, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.raft.builtin.properties import RAFT_PROPERTIES, server_of
 from checker.raft.mutants.base import S1_LEADS, Mutant
-from checker.raft.properties import RAFT_PROPERTIES, server_of
 from raftframe import Options, Role, ServerState
 from raftframe.effects import Timer
 from raftframe.entries import Entry

@@ -9,9 +9,9 @@ from attrs import evolve
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.raft.builtin.properties import RAFT_PROPERTIES, server_of
 from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant, change_order
 from checker.raft.mutants.liveness import s1_gives_up, s2_takes_over, somebody_leads
-from checker.raft.properties import RAFT_PROPERTIES, server_of
 from raftframe import Configuration, Log, Options, Role, ServerState, quorum
 from raftframe.events import Reconfigure
 from raftframe.ids import Index, ServerId

@@ -6,9 +6,9 @@ from typing import Final
 
 from checker.model.properties import StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
+from checker.raft.builtin.properties import RAFT_PROPERTIES, server_of
+from checker.raft.builtin.system import Request
 from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant
-from checker.raft.properties import RAFT_PROPERTIES, server_of
-from checker.raft.system import Request
 from raftframe import Command, Options, ServerState
 from raftframe.effects import Refused, Reply
 from raftframe.ids import ServerId

@@ -6,8 +6,8 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.raft.builtin.system import Request
 from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant
-from checker.raft.system import Request
 from raftframe import Command, Options, ServerState
 from raftframe.ids import Index
 from raftframe.messages import Acknowledgement, AppendEntriesResponse, Message

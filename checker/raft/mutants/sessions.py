@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import Final
 
+from checker.raft.builtin.system import Request
 from checker.raft.mutants.base import S1_LEADS, Mutant
-from checker.raft.system import Request
 from raftframe import Command, Options
 from raftframe.ids import Index
 from raftframe.sessions import NO_SESSIONS, Sessions

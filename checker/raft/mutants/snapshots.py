@@ -8,11 +8,11 @@ from attrs import evolve
 
 from checker.model.properties import Invariant
 from checker.model.system import ActorId, State
+from checker.raft.builtin.properties import RAFT_PROPERTIES, server_of
+from checker.raft.builtin.system import OperatorEvent, Request
 from checker.raft.mutants.base import S1_LEADS, Mutant
 from checker.raft.mutants.liveness import s1_commits_again, s2_takes_over
 from checker.raft.mutants.membership import configuration_is_of_the_log
-from checker.raft.properties import RAFT_PROPERTIES, server_of
-from checker.raft.system import OperatorEvent, Request
 from raftframe import Configuration, Log, Options, Role, ServerState
 from raftframe.api.app import RecordingInParts
 from raftframe.effects import Write

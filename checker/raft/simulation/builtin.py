@@ -8,13 +8,13 @@ from random import Random
 from checker.model.properties import Property
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State
-from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
+from checker.raft.builtin.lease_timers import BAD_CLOCKS, WithHeartbeats
+from checker.raft.builtin.properties import server_of
+from checker.raft.builtin.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
 from checker.raft.operations.traits import RaftTraits
-from checker.raft.properties import server_of
 from checker.raft.simulation.cluster import ResizableCluster, promised_properties
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.marks import OPTIONS_OF_MARKS
-from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
 from checker.raft.view import LEADER, ServerView, has_majority
 from checker.runs.run import Run
 from raftframe import Configuration

@@ -10,11 +10,11 @@ from typing import Any
 from checker.errors import UsageError
 from checker.model.properties import Property, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
-from checker.raft import properties as standard
-from checker.raft.client_history import linearizable
+from checker.raft.builtin import properties as standard
+from checker.raft.builtin.client_history import linearizable
+from checker.raft.builtin.system import WIPE, OperatorEvent, RaftSystem, Request
+from checker.raft.builtin.timers import votes_restart_the_timer
 from checker.raft.features import ENOUGH_SESSIONS, SIZES
-from checker.raft.system import WIPE, OperatorEvent, RaftSystem, Request
-from checker.raft.timers import votes_restart_the_timer
 from checker.raft.view import server_names
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import events as ev
@@ -175,8 +175,8 @@ def _promised_by(system: RaftSystem) -> tuple[Property, ...]:
 def reference_of(name: str) -> str | None:
     """Return how the header `invariant:` names the promised property *name*. Return None for a default property."""
     modules = (
-        "properties",
-        "timers",
+        "builtin.properties",
+        "builtin.timers",
         "mutants.elections",
         "mutants.liveness",
         "mutants.membership",

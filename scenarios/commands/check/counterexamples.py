@@ -147,7 +147,7 @@ def _scenario_of_script(
 def _obeys_rules(failure: Counterexample) -> bool:
     """Check whether the search has excluded runs that a scenario allows, and in which correct rules fail too."""
     system: Any = failure.space.system
-    if not is_instance_of(system, "checker.raft.system:RaftSystem"):
+    if not is_instance_of(system, "checker.raft.builtin.system:RaftSystem"):
         return False
     from checker.raft.simulation.cluster import retried_serial
 

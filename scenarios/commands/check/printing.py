@@ -301,9 +301,7 @@ def _print_mutant_hint(state_map: str) -> None:
 
     for mutant in MUTANTS:
         if mutant.name == state_map and mutant.checks_timers:
-            click.echo(
-                f"  the mutant {state_map} only changes timers: check it with checker.raft.timers.{mutant.breaks}"
-            )
+            click.echo(f"  the mutant {state_map} only changes timers: check it with checker.{mutant.breaks}")
         elif mutant.name == state_map:
             bounds = " ".join(f"--bound {name}={n}" for name, n in mutant.bounds.items())
             begins = (

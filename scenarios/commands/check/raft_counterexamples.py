@@ -8,8 +8,8 @@ from pathlib import Path
 from attrs import evolve
 
 from checker.model.properties import Property
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.simulation.cluster import reference_of
-from checker.raft.system import RaftSystem
 from checker.search.report import Counterexample
 from scenarios.commands.check.counterexamples import scenario_of_run
 from scenarios.commands.check.flags import CheckOptions

@@ -85,7 +85,7 @@ def search(
         "stop": stop,
     }
     if sizes:
-        from checker.raft.system import no_larger_than
+        from checker.raft.builtin.system import no_larger_than
 
         arguments["state_constraint"] = no_larger_than(**sizes)
     if kind is not SearchKind.SAMPLED and not subject.start:
@@ -260,9 +260,9 @@ def _search_recovery(
     stop: Callable[[], bool],
 ) -> Report:
     """Check that the built-in Raft recovers after any faults, as `--eventually leader` asks."""
-    from checker.raft.recovery import EQUAL_LOGS, RECOVERY_PROPERTIES, check_recovery
-    from checker.raft.synchronous import SynchronousRaft
-    from checker.raft.system import RaftSystem
+    from checker.raft.builtin.recovery import EQUAL_LOGS, RECOVERY_PROPERTIES, check_recovery
+    from checker.raft.builtin.synchronous import SynchronousRaft
+    from checker.raft.builtin.system import RaftSystem
 
     for name in options.eventually:
         if name not in RECOVERY_PROPERTIES:

@@ -208,8 +208,8 @@ def _stepwise(properties: Sequence[Property]) -> list[Property]:
 
 
 def _built_in(options: CheckOptions) -> Subject:
-    from checker.raft.client_history import linearizable
-    from checker.raft.properties import RAFT_PROPERTIES
+    from checker.raft.builtin.client_history import linearizable
+    from checker.raft.builtin.properties import RAFT_PROPERTIES
     from checker.raft.simulation.cluster import promised_properties
     from scenarios.commands.systems import raft_system
     from scenarios.raft.builtin.setup import own_property
@@ -257,8 +257,8 @@ def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSyste
 
     Without bounds, or with a bound on events that only an open cluster has, it gets all that its options allow.
     """
+    from checker.raft.builtin.system import RaftSystem, Request
     from checker.raft.simulation.cluster import open_cluster
-    from checker.raft.system import RaftSystem, Request
     from scenarios.commands.systems import commands_of
     from scenarios.raft.builtin.setup import find_application
 

@@ -16,11 +16,11 @@ from checker.model.describing.tracebacks import exception_of, raising_place, wit
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepViolation
 from checker.model.system import ActorId, Event, Local, Send, State, Step
+from checker.raft.builtin.properties import state_machine_safety
+from checker.raft.builtin.system import RaftServer, RaftSystem, ServerDisk
 from checker.raft.features import ELAPSE, PASS_TIME
 from checker.raft.logs import NO_LOG, describe_log
 from checker.raft.operations.traits import RaftTraits, TickLengths
-from checker.raft.properties import state_machine_safety
-from checker.raft.system import RaftServer, RaftSystem, ServerDisk
 from checker.traces.departures import compare_steps, raised
 from checker.traces.recording import DescribedState
 from checker.traces.trace import ActorLog, Departure, StepKind

@@ -11,8 +11,8 @@ from checker.model.properties import Property
 from checker.model.support.machine import require_unix
 from checker.model.system import Message, State
 from checker.model.system_info import KEEPS_UNSYNCED, SystemInfo, describe_network
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftSystem
 from raftframe import ServerState
 from raftframe.server_state import CandidateData, LeaderData, PreCandidateData
 from scenarios.dialects import STANDARD_SYSTEM
@@ -142,7 +142,7 @@ class BuiltInRaft(RaftDialect):
 
         With options that the search for liveness refuses, leave them as they are.
         """
-        from checker.raft.synchronous import SynchronousCluster, SynchronousRaft  # slow to import
+        from checker.raft.builtin.synchronous import SynchronousCluster, SynchronousRaft  # slow to import
 
         cluster = SynchronousCluster(tuple(servers.values()), gone=frozenset(servers.keys() - set(acting)))
         try:

@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 from attrs import evolve, frozen
 
-from checker.raft.system import RaftServer, ServerDisk
+from checker.raft.builtin.system import RaftServer, ServerDisk
 from raftframe import NOOP, DurableState, Entry, Log, ServerState
 from raftframe.server_state import FollowerData
 from scenarios.raft.setup import shown_value as shown

@@ -9,7 +9,7 @@ from attrs import field, frozen
 from checker.errors import USER_ERRORS
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepOutcome, StepViolation, describe_raised
 from checker.model.system import ActorId, Event, Local, State, Step
-from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
+from checker.raft.builtin.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.runs.nodes import SavedNodes
 from raftframe import effects as fx
 from raftframe import events as ev

@@ -34,7 +34,7 @@ from attrs import evolve
 
 from checker.model.properties import Property
 from checker.model.step_runner import describe_raised
-from checker.raft.system import RaftServer, ServerDisk
+from checker.raft.builtin.system import RaftServer, ServerDisk
 from raftframe import events as ev
 from raftframe import protocol
 from raftframe.api.comms import CommsError

@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from typing import Literal
 
 from checker.model.properties import Property
-from checker.raft.system import RaftServer, ServerDisk
+from checker.raft.builtin.system import RaftServer, ServerDisk
 from raftframe import effects as fx
 from raftframe.api.storage import StorageError
 from raftframe.events import TIMEOUTS

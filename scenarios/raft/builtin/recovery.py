@@ -1,7 +1,8 @@
 """Searches for `eventually` and `whenever` while timers fire again and again: does the cluster recover?
 
-Without a limit, timers raise terms for ever. So this search is that of `checker/raft/recovery.py`: each message arrives
-before the next timer fires, and terms are lowered with their order kept. It begins with the state of the scenario.
+Without a limit, timers raise terms for ever. So this search is that of `checker/raft/builtin/recovery.py`: each
+message arrives before the next timer fires, and terms are lowered with their order kept. It begins with the state of
+the scenario.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from checker.engine.watchdog import Limits
 from checker.model.properties import Predicate
 from checker.model.state_space import Channel, GlobalState
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo
-from checker.raft.calm import TIMERS, CalmRaft
-from checker.raft.recovery import check_recovery, cluster_condition
-from checker.raft.synchronous import SynchronousCluster
-from checker.raft.system import RaftServer, RaftSystem
+from checker.raft.builtin.calm import TIMERS, CalmRaft
+from checker.raft.builtin.recovery import check_recovery, cluster_condition
+from checker.raft.builtin.synchronous import SynchronousCluster
+from checker.raft.builtin.system import RaftServer, RaftSystem
 from checker.search.facts import GapKind
 from checker.search.report import Report
 from scenarios.language import terms

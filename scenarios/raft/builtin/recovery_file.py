@@ -23,7 +23,7 @@ def recovery_file(
     headers: Mapping[str, str],
     place: Path | None,
 ) -> EndlessFile:
-    """Return the file of a run that violates a property of `checker/raft/recovery.py`.
+    """Return the file of a run that violates a property of `checker/raft/builtin/recovery.py`.
 
     Servers that take no step in the loop are gone. The file crashes them before.
     """

@@ -11,9 +11,9 @@ from attrs import evolve
 
 from checker.model.state_space import Action, Delivery, Disconnect, LocalEvent
 from checker.model.system import Disconnected, Local
-from checker.raft.failed_writes import FAIL_WRITE
+from checker.raft.builtin.failed_writes import FAIL_WRITE
+from checker.raft.builtin.system import TORN, WIPE, OperatorEvent
 from checker.raft.simulation.cluster import open_orders, retried_serial
-from checker.raft.system import TORN, WIPE, OperatorEvent
 from checker.runs.moves import COPY, DELIVER, Move
 from raftframe.effects import Timer
 from scenarios.language.text import unquoted
@@ -168,7 +168,7 @@ class BuiltInReplayer(RaftReplayer):
 
     def _client_and_words(self, kind: str) -> tuple[str, str]:
         """Return the client of the request *kind*, and its command as a line writes it."""
-        client, _, text = kind.partition("client ")[2].partition(" ")  # as checker.raft.system.Request names it
+        client, _, text = kind.partition("client ")[2].partition(" ")  # as checker.raft.builtin.system.Request names it
         return client, self.cluster.parts.in_a_line(text)
 
 

@@ -18,10 +18,10 @@ from checker.model.describing.debugging import DEBUGGING
 from checker.model.properties import Predicate
 from checker.model.state_space import GlobalState
 from checker.model.system import ActorId, State
-from checker.raft.client_history import linearizable
-from checker.raft.lease_timers import with_current_leases
+from checker.raft.builtin.client_history import linearizable
+from checker.raft.builtin.lease_timers import with_current_leases
+from checker.raft.builtin.system import RaftServer, RaftSystem, Request, ServerDisk, no_larger_than
 from checker.raft.simulation.cluster import is_read, open_orders, open_requests
-from checker.raft.system import RaftServer, RaftSystem, Request, ServerDisk, no_larger_than
 from checker.search.report import Report
 from raftframe import DurableState, Log, StandardStateMap
 from raftframe.server_state import CandidateData, FollowerData, LeaderData, PreCandidateData, RoleData

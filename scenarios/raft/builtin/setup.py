@@ -20,9 +20,9 @@ from checker.errors import USER_ERRORS, UsageError
 from checker.model.describing.description import show
 from checker.model.properties import Invariant, Monitor, Property, StepRule
 from checker.model.step_runner import describe_error
-from checker.raft.application import application_property, problem_with_parameters
-from checker.raft.system import OperatorEvent, RaftSystem, Request
-from checker.raft.timers import votes_restart_the_timer
+from checker.raft.builtin.application import application_property, problem_with_parameters
+from checker.raft.builtin.system import OperatorEvent, RaftSystem, Request
+from checker.raft.builtin.timers import votes_restart_the_timer
 from raftframe import Options, StandardStateMap
 from raftframe.api import AppAPI
 from raftframe.checked_app import CheckedApp, checked
@@ -48,7 +48,7 @@ STORE = "scenarios.raft.store:KeyValueStore"
 _SWITCH = {"on": True, "off": False}
 
 _STANDARD_OPTIONS = Options().for_scenarios()
-_TIMER_RULE = "checker.raft.timers:votes_restart_the_timer"  # it takes the system, unlike a user's function
+_TIMER_RULE = "checker.raft.builtin.timers:votes_restart_the_timer"  # it takes the system, unlike a user's function
 
 
 @frozen

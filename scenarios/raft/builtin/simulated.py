@@ -11,8 +11,8 @@ from checker.model.properties import Property
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Local
 from checker.model.write_faults import CRASH
-from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
-from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
+from checker.raft.builtin.failed_writes import FAIL_WRITE, handles_failed_writes
+from checker.raft.builtin.system import APPLY, RECEIPT, STORE, RaftServer
 from checker.traces.departures import result_of
 from raftframe import effects as fx
 from raftframe import events as ev

@@ -46,7 +46,7 @@ from checker.model.properties import Property
 from checker.model.step_runner import describe_raised
 from checker.model.system import Event as CheckerEvent
 from checker.model.system import Local
-from checker.raft.system import RaftServer, ServerDisk
+from checker.raft.builtin.system import RaftServer, ServerDisk
 from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe import messages as msg

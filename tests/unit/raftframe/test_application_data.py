@@ -11,8 +11,8 @@ import attrs
 import pytest
 
 from checker import Bounds, check
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftSystem
 from raftframe import Command, Configuration, Options, ServerState, StandardStateMap, recover, start, step
 from raftframe.api.app import Applied, RecordingApp
 from raftframe.checked_app import ApplicationError, CheckedApp

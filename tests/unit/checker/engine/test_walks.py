@@ -10,8 +10,8 @@ from attrs import evolve
 from checker.engine.walks import BATCH, RandomWalks
 from checker.explore import Full, Report, check
 from checker.model.system import ActorId, Bounds, State
+from checker.raft.builtin.properties import RAFT_PROPERTIES
 from checker.raft.mutants import MUTANTS
-from checker.raft.properties import RAFT_PROPERTIES
 from examples.raft_core import raft_core
 from tests.unit.checker.toys import Counters, Senders
 

@@ -24,9 +24,9 @@ from checker import (
     check,
 )
 from checker.history import Call, Return, linearizable
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftSystem, Request
 from checker.raft.features import option_features
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftSystem, Request
 from checker.search import methods, portfolio
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp

@@ -9,8 +9,8 @@ import pytest
 from checker import Bounds, Full, Unbounded, check
 from checker.model.identity import MUTABLE, Interner
 from checker.model.state_space import LocalEvent
-from checker.raft.application import application_property
-from checker.raft.properties import RAFT_PROPERTIES
+from checker.raft.builtin.application import application_property
+from checker.raft.builtin.properties import RAFT_PROPERTIES
 from checker.raft.simulation.cluster import open_cluster
 from raftframe import Applied, Options, StandardStateMap
 

@@ -8,8 +8,8 @@ from checker.errors import UsageError
 from checker.explore import check
 from checker.model.state_space import LocalEvent
 from checker.model.system import ActorId, Bounds, Event, Reference, State, Step
+from checker.raft.builtin.system import RaftServer, RaftSystem
 from checker.raft.mutants import find_mutant
-from checker.raft.system import RaftServer, RaftSystem
 from checker.traces.replay import replay, replay_schedule
 from checker.traces.schedule import Schedule
 from checker.traces.trace import Departure, ResultDifference, Trace

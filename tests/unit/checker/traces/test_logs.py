@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from checker.model.state_space import LocalEvent
 from checker.model.system import ActorId, State
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.logs import describe_log, describe_terms
-from checker.raft.system import RaftSystem
 from checker.traces.json_format import TraceFileError, from_json, to_json
 from checker.traces.log_changes import LogChange
 from checker.traces.replay import replay

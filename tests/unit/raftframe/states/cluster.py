@@ -1,7 +1,7 @@
 """A cluster of real steps for tests: messages in a list, disks that lose what was not synced, every promise checked.
 
 A crash may happen between any two effects of a step; the checker's own model of a crash is coarser. After every step
-the properties of `checker.raft.properties` are evaluated, and what they find is collected in `problems`. Every step is
+the `RAFT_PROPERTIES` are evaluated, and what they find is collected in `problems`. Every step is
 taken twice, on copies, and must come out equal.
 """
 
@@ -13,8 +13,8 @@ from typing import Any
 
 from checker.model.properties import Invariant, Monitor, StepRule
 from checker.model.system import Local, Send, Step
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftServer, RaftSystem, ServerDisk
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftServer, RaftSystem, ServerDisk
 from raftframe import DurableState, Options, Role, ServerState
 from raftframe import effects as fx
 from raftframe import messages as msg

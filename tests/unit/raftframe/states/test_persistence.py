@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from checker.raft.system import ServerDisk
+from checker.raft.builtin.system import ServerDisk
 from raftframe import DurableState, Role, ServerState, StandardStateMap, recover, start
 from raftframe.effects import AppendToLog, Effect, Sync, TruncateLog, Write, WriteTermAndVote, written
 from raftframe.events import Event

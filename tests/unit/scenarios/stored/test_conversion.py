@@ -89,6 +89,13 @@ def test_a_line_that_needs_no_translation_stays(header, line):
     assert converted(header, line) == line
 
 
+@pytest.mark.parametrize("reference", ["properties:match_index_is_true", "timers:votes_restart_the_timer"])
+def test_an_invariant_of_the_built_in_raft_is_found_in_its_old_module(reference):
+    path = write(f"format: 3\ngenerated: raftframe check\ninvariant: checker.raft.{reference}", "elect s1")
+
+    assert result_of(path).verdict.value == "pass"
+
+
 def test_old_names_in_headers_are_translated():
     mutant = load_to_run(write("state_map: boasts_of_its_log", "settle")).header
     machine = result_of(write("format: 2\napp: scenarios.raft.store:CountingStore", f"{COUNTS[:-2]} nothing"))

@@ -21,8 +21,8 @@ from checker.engine.distributed.ray_pool import LostWorkers, RayCluster, RayPool
 from checker.errors import UsageError
 from checker.explore import Distributed, Full, Limits, Report, check
 from checker.model.system import Bounds
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.mutants import find_mutant
-from checker.raft.system import RaftSystem
 from examples import small_raft
 from examples.raft_core import raft_core
 from raftframe import StandardStateMap

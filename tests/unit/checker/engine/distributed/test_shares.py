@@ -13,9 +13,9 @@ from checker.engine.layout import UInt8s, UInt64s
 from checker.errors import UsageError
 from checker.explore import Distributed, Full, Limits, check
 from checker.model.system import Bounds
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.mutants import find_mutant
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftSystem
 from examples.raft_core import raft_core
 from raftframe import StandardStateMap
 from raftframe.api.app import RecordingApp

@@ -5,7 +5,7 @@ import pytest
 from checker import Deliver, Local, RaftAdapter
 from checker.raft.adapter.builtin import NumberList, adapt
 from checker.raft.adapter.views import AdaptedServer
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.system import RaftSystem
 from checker.raft.view import EventView, has_majority, reader_of
 from examples.small_raft import cluster, server
 from raftframe import Configuration, Options, StandardStateMap

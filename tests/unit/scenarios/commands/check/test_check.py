@@ -316,7 +316,7 @@ def test_a_bug_of_timers_is_no_silent_pass(call: Call) -> None:
     code, out, _ = call("check", "--bound", "timeouts=1", "--servers", "2", "--mutant", "stands_against_its_candidate")
 
     assert code == 0
-    assert "only changes timers: check it with checker.raft.timers.votes_restart_the_timer" in out
+    assert "only changes timers: check it with checker.votes_restart_the_timer" in out
 
 
 @pytest.mark.parametrize(("first", "warnings"), [("a", 2), ("b", 0)])

@@ -143,7 +143,9 @@ class ContractCheck:
 
     def find_breach(self, trials: int, random: Random, stop: Callable[[], bool] = bool) -> ContractBreach | None:
         """Return the first breach in so many *trials*, shrunk, or None. *stop* ends the trials when it returns True."""
-        from checker.raft.application_clocks import SkewedClocks  # slow to import, and `import checker` needs none
+        from checker.raft.builtin.application_clocks import (
+            SkewedClocks,  # slow to import, and `import checker` needs none
+        )
 
         clocks = SkewedClocks()
         if clocks.problem:
@@ -326,7 +328,7 @@ def _parts_of(value: Any) -> Mapping[Any, object]:
         return {part: part for part in value}
     try:
         return dict(enumerate(value) if isinstance(value, list | tuple | deque) else fields_shown(value))
-    except (AttributeError, TypeError):  # it is a class, or one of its fields is unset
+    except AttributeError, TypeError:  # it is a class, or one of its fields is unset
         return {}
 
 

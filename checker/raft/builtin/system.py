@@ -37,9 +37,9 @@ from checker.model.system import (
     Step,
 )
 from checker.model.system_info import LOSES_UNSYNCED
-from checker.raft.application_steps import commands_between, shown, unchecked
-from checker.raft.builtin_reader import BuiltinReader, read_server
-from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
+from checker.raft.builtin.application_steps import commands_between, shown, unchecked
+from checker.raft.builtin.failed_writes import FAIL_WRITE, handles_failed_writes
+from checker.raft.builtin.reader import BuiltinReader, read_server
 from checker.raft.features import (
     ENOUGH_SESSIONS,
     EVENTS,
@@ -286,7 +286,7 @@ class RaftSystem:
     """
 
     GUIDE = "checker.raft.simulation.builtin:BuiltinGuide"  # of the search without bounds
-    APPLICATION_SEARCH = "checker.raft.application_search:search_application"
+    APPLICATION_SEARCH = "checker.raft.builtin.application_search:search_application"
 
     _without: frozenset[str] = frozenset()  # the demands that the command or the project leaves out
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from checker.explore import check
 from checker.model.system import Bounds, Local
-from checker.raft.system import OperatorEvent, RaftSystem
+from checker.raft.builtin.system import OperatorEvent, RaftSystem
 from raftframe import Role, StandardStateMap
 from raftframe import events as ev
 from raftframe.api.app import RecordingApp

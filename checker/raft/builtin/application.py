@@ -23,7 +23,7 @@ from attrs import field, frozen
 from checker.errors import UsageError
 from checker.model.properties import Invariant, Reason, reason_from
 from checker.model.system import ActorId, State
-from checker.raft.system import RaftServer
+from checker.raft.builtin.system import RaftServer
 from raftframe.fast_evolve import fast_evolve
 from raftframe.values import copy_of, key_of
 

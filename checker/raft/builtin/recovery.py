@@ -22,7 +22,7 @@ from checker.model.state_space import DROPS, Action, LocalEvent, StateSpace
 from checker.model.system import Bounds
 from checker.model.system_info import describe_crashes, system_name
 from checker.model.temporal import AlwaysEventually, Eventually, EventuallyAlways, LeadsTo, describe_violation
-from checker.raft.synchronous import SynchronousCluster, SynchronousRaft, leaders
+from checker.raft.builtin.synchronous import SynchronousCluster, SynchronousRaft, leaders
 from checker.search.facts import Gap, GapKind
 from checker.search.liveness import violation_masks
 from checker.search.report import Counterexample, Report

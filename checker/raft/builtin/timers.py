@@ -10,8 +10,8 @@ from functools import partial
 
 from checker.model.properties import Reason, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
-from checker.raft.properties import server_of
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.properties import server_of
+from checker.raft.builtin.system import RaftSystem
 from raftframe.effects import StartTimer, Timer
 from raftframe.events import MessageReceived
 from raftframe.marks import Mark

@@ -6,10 +6,10 @@ import pytest
 from attrs import evolve
 
 from checker import Full, check
-from checker.raft.client_history import linearizable
-from checker.raft.lease_timers import with_current_leases
-from checker.raft.spaces import Space
-from checker.raft.system import Request
+from checker.raft.builtin.client_history import linearizable
+from checker.raft.builtin.lease_timers import with_current_leases
+from checker.raft.builtin.spaces import Space
+from checker.raft.builtin.system import Request
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.effects import Timer

@@ -9,10 +9,10 @@ from attrs import field, frozen
 from checker.model.properties import Property
 from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent, StateSpace, Transition, make_state
 from checker.model.system import ActorId, Bounds, State
-from checker.raft.client_history import linearizable
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import OperatorEvent, RaftServer, RaftSystem, Request
-from checker.raft.timers import votes_restart_the_timer
+from checker.raft.builtin.client_history import linearizable
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import OperatorEvent, RaftServer, RaftSystem, Request
+from checker.raft.builtin.timers import votes_restart_the_timer
 from checker.traces.replay import Properties
 from raftframe import NOOP, DurableState, Entry, Log, Options, StandardStateMap
 from raftframe.api.app import RecordingApp
@@ -30,7 +30,7 @@ class Space:
     delivered, or the one with the given number, from 0.
 
     `requests` contains the requests of clients, whose history must then be linearizable. `prelude_requests` contains
-    those that only occur in the prelude. `orders`, `joining` and `learners` are as in `checker.raft.system`.
+    those that only occur in the prelude. `orders`, `joining` and `learners` are as in `checker.raft.builtin.system`.
     """
 
     bounds: Mapping[str, int]

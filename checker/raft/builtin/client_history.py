@@ -22,8 +22,8 @@ from checker.history import (
 )
 from checker.model.properties import Monitor
 from checker.model.system import ActorId, Event, Local, State, Step
-from checker.raft.lease_timers import with_good_clocks
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.lease_timers import with_good_clocks
+from checker.raft.builtin.system import RaftSystem
 from raftframe import effects as fx
 from raftframe.api import AppAPI
 from raftframe.checked_app import ApplicationError

@@ -7,9 +7,10 @@ import random
 import pytest
 
 from checker.model.system import ActorId
-from checker.raft import properties
-from checker.raft.properties import Committed, log_matching, match_index_is_true
-from checker.raft.system import RaftServer, ServerDisk
+from checker.raft.builtin import properties
+from checker.raft.builtin.properties import Committed, match_index_is_true
+from checker.raft.builtin.system import RaftServer, ServerDisk
+from checker.raft.properties import log_matching
 from raftframe import NOOP, Configuration, DurableState, Entry, Log, ServerState
 from raftframe.server_state import FollowerData, LeaderData, Progress
 
@@ -100,7 +101,8 @@ def _reasons(seed: int) -> tuple[object, ...]:
 
 def test_skipping_the_equal_beginning_of_logs_changes_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     skipping = [_reasons(seed) for seed in range(2000)]
-    monkeypatch.setattr(properties, "_equal_up_to", lambda one, other: 0)
+    for module in ("checker.raft.properties", "checker.raft.builtin.properties"):
+        monkeypatch.setattr(f"{module}.equal_up_to", lambda one, other: 0)
 
     assert skipping == [_reasons(seed) for seed in range(2000)]
     assert {reason is None for reasons in skipping for reason in reasons[:1]} == {True, False}

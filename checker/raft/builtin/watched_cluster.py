@@ -21,8 +21,8 @@ from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
 from checker.model.system_info import KEEPS_UNSYNCED, SystemInfo
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftServer, RaftSystem, ServerDisk
+from checker.raft.builtin.properties import RAFT_PROPERTIES
+from checker.raft.builtin.system import RaftServer, RaftSystem, ServerDisk
 from checker.runs.checks import Checklist, Checks
 from checker.traces.recorder import MessagesInFlight, Recorder
 from checker.traces.trace import StepKind, Trace, Violation

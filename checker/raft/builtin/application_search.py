@@ -29,10 +29,11 @@ from checker.model.state_space import Action, GlobalState, LocalEvent, StateSpac
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.own_code import origin_of
 from checker.model.system import ActorId, Bounds
-from checker.raft import CONTRACT, application
-from checker.raft.application_contract import TRIALS, ContractBreach, ContractCheck
-from checker.raft.properties import server_of
-from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
+from checker.raft import CONTRACT
+from checker.raft.builtin import application
+from checker.raft.builtin.application_contract import TRIALS, ContractBreach, ContractCheck
+from checker.raft.builtin.properties import server_of
+from checker.raft.builtin.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.runs.moves import Packet
 from checker.runs.nodes import SavedNodes
 from checker.runs.replaying import repeat_move

@@ -20,7 +20,7 @@ from attrs import evolve, frozen
 
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
-from checker.raft.system import RaftServer, RaftSystem
+from checker.raft.builtin.system import RaftServer, RaftSystem
 from raftframe import events as ev
 from raftframe.effects import StartTimer, Timer
 from raftframe.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot, InstallSnapshotResponse

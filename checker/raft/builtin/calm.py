@@ -6,8 +6,8 @@ from collections.abc import Collection
 from typing import Final
 
 from checker.model.state_space import GlobalState
-from checker.raft.synchronous import FinalNetwork, Links, SynchronousCluster, SynchronousRaft, isolating
-from checker.raft.system import RaftSystem
+from checker.raft.builtin.synchronous import FinalNetwork, Links, SynchronousCluster, SynchronousRaft, isolating
+from checker.raft.builtin.system import RaftSystem
 from raftframe.ids import ServerId
 
 TIMERS: Final = ("timeout", "heartbeat", "expire")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from checker.model.system import Local, Step
-from checker.raft.system import TORN, RaftServer, RaftSystem
+from checker.raft.builtin.system import TORN, RaftServer, RaftSystem
 from raftframe import Options, Role, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.messages import RequestVote

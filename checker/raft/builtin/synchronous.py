@@ -25,7 +25,7 @@ from attrs import evolve, frozen
 from checker.errors import UsageError
 from checker.model.state_space import Action, Delivery, Drop, GlobalState, LocalEvent
 from checker.model.system import Deliver, Event, Local, Send, State, Step
-from checker.raft.system import RaftServer, RaftSystem, ServerDisk
+from checker.raft.builtin.system import RaftServer, RaftSystem, ServerDisk
 from raftframe import DurableState, Log, Role, ServerState
 from raftframe.ids import ServerId, Term
 
