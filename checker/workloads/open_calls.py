@@ -59,7 +59,7 @@ def overdue_calls(service: Service, run: Run, history: CallHistory) -> Iterator[
     waiting = {}
     for request in (request for request in unfinished if request.id not in answered and request.id in arrivals):
         node = moves[arrivals[request.id]].actor
-        stack = service.system.read(run.states[node], partial(stack_with, request)) if service._has_start else ()
+        stack = service.system.read(run.states[node], partial(stack_with, request)) if service.has_start else ()
         if stack is not None:
             waiting[request] = WaitingCall(request, service.servers[node], stack)
     if not waiting or _has_fault(service, run, moves[min(arrivals[request.id] for request in waiting) :]):

@@ -97,12 +97,12 @@ class ServiceClock(VirtualClock):
         super().__init__(settle, timers=timers, tick=self._fire_ticks)
         self._service, self.timers, self._random, self._fire, self._fails_calls = service, timers, random, fire, False
         self.is_polled = "clock" in timers.run.rules.named_environment
-        self.has_ticks = bool(service._ticks)
+        self.has_ticks = bool(service.tick_gaps)
         self.period_ms = service.tick_period_ms if self.has_ticks else None
 
     def _fire_ticks(self, _number: int) -> Iterator[bool]:
         def is_due(kind: str) -> bool:
-            return self._fails_calls if kind == FAIL_CALL else kind not in self._service._deadline_kinds
+            return self._fails_calls if kind == FAIL_CALL else kind not in self._service.deadline_kinds
 
         for node, kind in due_ticks(self._service, self._random, is_due):
             yield self._fire(node, kind)
@@ -148,7 +148,7 @@ class ServiceWaits:
 
     def __init__(self, service: Service, run: Run, random: Random, *, is_hasty: bool) -> None:
         self._service, self._run, self._is_hasty = service, run, is_hasty
-        self.clock = ServiceClock(service, NodeTimers(run, service._deadline_kinds), random, self.settle, run.fire)
+        self.clock = ServiceClock(service, NodeTimers(run, service.deadline_kinds), random, self.settle, run.fire)
         self.clock.rare_ms = LONGEST_TICK_MS
         self.busy_since: int | None = None
         self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False

@@ -54,7 +54,7 @@ class ServiceCluster(Cluster):
     def await_call(self, client: str) -> None:
         """Deliver messages and fire timers until *client* has an outcome, or the rounds of a recovery are over."""
         service, random = self.system, Random(self.setup.seed)
-        timers = ClusterTimers(self, service._deadline_kinds, service.background)
+        timers = ClusterTimers(self, service.deadline_kinds, service.background)
         clock = ServiceClock(service, timers, random, timers.settle, timers.try_event)
 
         def has_ended() -> bool:

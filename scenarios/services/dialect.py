@@ -8,6 +8,7 @@ from typing import Any
 
 from attrs import evolve
 
+from checker.model.abilities import abilities_of
 from checker.model.caveats import split_caveats
 from checker.model.forward import FORWARD, UNSAVED_STATES, is_long_run
 from checker.model.network import Posting
@@ -107,15 +108,15 @@ def recovers(run: ServiceRun, statement: ServiceRecovers) -> None:
     from scenarios.raft.recovery_check import check_recovery
 
     service, down = run.cluster.system, run.cluster.down
-    if not service._has_recovery_check:
+    if not service.has_recovery_check:
         raise ActionError("nothing says what recovery means: give the Service a workload, or `recovered`")
     if down and "crash" not in run.setup.kinds:
         raise ActionError(f"{_listed(down)} is down: write `restart {' '.join(down)}` first")
     check_recovery(
         run, raft.Recovers(loses_messages=statement.loses_messages, seed=statement.seed, span=statement.span)
     )
-    if service._tick_warning and not run.failures:
-        run.warn(service._tick_warning, statement)
+    if service.tick_warning and not run.failures:
+        run.warn(service.tick_warning, statement)
     for doubt in split_caveats(service.workload._warning if service.workload else None):
         run.warn(doubt, statement)
 
@@ -125,7 +126,7 @@ def cut_nodes(run: ServiceRun, statement: tree.Partition | tree.Isolate) -> None
     cluster, before = run.cluster, set(run.cluster.cut)
     faults.HANDLERS[type(statement)](run, statement)
     named = {one.name for one in terms.walk(statement) if isinstance(one, terms.Selector)}
-    unnamed = {*cluster.system._client_names} - named
+    unnamed = {*abilities_of(cluster.system)._client_names} - named
     cluster.set_cut(link for link in cluster.cut if link in before or unnamed.isdisjoint(link))
 
 

@@ -62,7 +62,7 @@ class MaelstromCluster(ServiceCluster):
 
 class _ClusterPlayer(ScriptPlayer):
     def __init__(self, cluster: MaelstromCluster) -> None:
-        self._cluster, self._cluster_timers = cluster, ClusterTimers(cluster, cluster.system._deadline_kinds, ())
+        self._cluster, self._cluster_timers = cluster, ClusterTimers(cluster, cluster.system.deadline_kinds, ())
         super().__init__(cluster.run, cluster.setup.seed, self._cluster_timers)
 
     def fire(self, actor: int, kind: str) -> bool:

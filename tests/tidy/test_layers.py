@@ -215,6 +215,24 @@ def test_modules_do_not_import_each_other_in_circles() -> None:
     assert not circles, circles
 
 
+def test_no_module_reads_a_private_member_of_another_modules_system():
+    """The members that any system may have are declared in `Abilities`, and read through `abilities_of`."""
+    wrong = []
+    for path in modules().values():
+        reads = [node for node in ast.walk(tree(path)) if isinstance(node, ast.Attribute)]
+        own = {node.attr for node in reads if isinstance(node.ctx, ast.Store)}
+        own |= {node.name for node in ast.walk(tree(path)) if isinstance(node, ast.FunctionDef)}
+        wrong += [
+            f"{shown(path)}:{node.lineno}: {ast.unparse(node)}"
+            for node in reads
+            if re.match("_[a-z]", node.attr)
+            and node.attr not in own
+            and getattr(node.value, "id", getattr(node.value, "attr", "")).lstrip("_") in ("system", "service", "raft")
+        ]
+
+    assert not wrong, "\n".join(wrong)
+
+
 def test_no_package_imports_the_entry_module():
     assert [module for module, path in modules().items() if "raftframe_entry" in imports(path)] == []
 

@@ -34,7 +34,7 @@ class StateReader(Protocol):
     def read(self, state: NodeState, question: Callable[[Any], Any]) -> Any:
         """Return question(object), while the object is as it was in *state*."""
 
-    def _state_after(self, actor: ActorId, events: Iterable[NodeEvent], exact_steps: int = 0) -> NodeState:
+    def state_after(self, actor: ActorId, events: Iterable[NodeEvent], exact_steps: int = 0) -> NodeState:
         """Return the state of *actor* after *events*, from its beginning."""
 
 
@@ -235,11 +235,11 @@ def restore_state(
     If the object has other contents there than in the process that it comes from, the state equals no other one.
     """
     try:
-        state = system._state_after(actor, events, exact_steps)
+        state = system.state_after(actor, events, exact_steps)
     except ValueError:
         if not COMPARING.is_on:
             raise
-        return NodeState(record_of(system._state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
+        return NodeState(record_of(system.state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
     # The checkpoints of 0.7.0 and earlier have a hash of all contents.
     is_same = fingerprint == _fingerprint(state) or fingerprint == _hash_contents(state)
     return state if is_same else NodeState(record_of(state), fingerprint)

@@ -6,6 +6,7 @@ from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
+from checker.model.without import left_out
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.facts import probing
@@ -77,7 +78,7 @@ def _longest_wait(raft: RaftAdapter, run: Run) -> int:
 def why_untimed(raft: RaftAdapter) -> str | None:
     """Return why the clocks of *raft* cannot advance together, or None."""
     if raft.stepper.clock is None:
-        return "`without` names the clock" if "clock" in raft._without else NO_CLOCK
+        return "`without` names the clock" if "clock" in left_out(raft) else NO_CLOCK
     ticks, event = election_ticks(raft), raft.stepper.clock.kind
     if not ticks:
         return f"the event `{event}` must be possible at a leader, and {MOST_TICKS:,} must make a follower campaign"

@@ -23,6 +23,7 @@ from attrs import evolve
 
 from checker.engine.discoveries import Discovery
 from checker.errors import USER_ERRORS
+from checker.model.abilities import abilities_of
 from checker.model.properties import Invariant, as_given
 from checker.model.real_types import without_real_types
 from checker.model.state_space import Action, GlobalState, LocalEvent, StateSpace, check_invariant
@@ -69,7 +70,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     system = problem.space.system
     assert isinstance(system, RaftSystem)
     invariants = [one for one in problem.properties.invariants if _is_own(one)]
-    if not invariants and not system._has_own_application:
+    if not invariants and not abilities_of(system)._has_own_application:
         return None
     cluster = _FaultFreeCluster(evolve(problem.space, monitors=(), step_rules=()))
     if not cluster.elect():

@@ -288,7 +288,7 @@ class RaftSystem:
     GUIDE = "checker.raft.simulation.builtin:BuiltinGuide"  # of the search without bounds
     APPLICATION_SEARCH = "checker.raft.builtin.application_search:search_application"
 
-    _without: frozenset[str] = frozenset()  # the demands that the command or the project leaves out
+    _without: frozenset[str] = frozenset()
 
     def __init__(
         self,
@@ -331,6 +331,10 @@ class RaftSystem:
             EventKind("restart", budget="restarts"),
             *((EventKind(WIPE, budget="wipes"),) if lost_disks else ()),
         )
+
+    def leave_out(self, names: Iterable[str]) -> None:
+        """Leave out the faults and demands *names*, as the command or the project asks."""
+        self._without = frozenset(names)
 
     @property
     def reader(self) -> BuiltinReader:

@@ -15,6 +15,7 @@ from checker.model.abilities import abilities_of
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, Local, State, Step
+from checker.model.without import left_out
 from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names
@@ -88,7 +89,7 @@ class AdapterGuide(RaftGuide):
             self.polling_factor = max(1, raft.facts.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
         # An exhaustive search takes a snapshot after each poll, and starts a program again for each step. It cannot
         # stop within a timeout or a normal form, so it would exceed its share before it had covered any bound.
-        self.has_exhaustive_part = self.polling_factor == 1 and not raft._is_program
+        self.has_exhaustive_part = self.polling_factor == 1 and not raft.arguments.is_program
         self.view = _view_of
         self.has_late_requests = "late_requests" in self._features
         self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
@@ -273,7 +274,7 @@ class AdapterGuide(RaftGuide):
         """Return the experiments that the first *count* timed checks do not reach."""
         names = (str(experiment_of(timed_seed(0, number))) for number in range(len(EXPERIMENTS)))
         left = [*names, "lasting_faults"][count:]
-        return [name.replace("_", " ") for name in left if name not in self._raft._without]
+        return [name.replace("_", " ") for name in left if name not in left_out(self._raft)]
 
     def time_check(self, run: Run, seed: int) -> TimeCheck | None:
         """Return the time check that *seed* selects, if the clocks can advance."""
@@ -292,7 +293,7 @@ class AdapterGuide(RaftGuide):
     def unchecked(self, space: StateSpace) -> Mapping[str, str]:
         """Return the parts of recovery that cannot be checked, each with the reason."""
         off = {}
-        has_split_votes = "split_votes" not in self._raft._without
+        has_split_votes = "split_votes" not in left_out(self._raft)
         if has_split_votes and "clock" in self._features and self._raft.shows(may_have_pinned_timeouts):
             off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
@@ -310,7 +311,7 @@ class AdapterGuide(RaftGuide):
             return False
         gone = [at for at, state in enumerate(run.states) if not self.view(state).is_up or self.has_exited(state)]
         lacks_majority = not self.can_do_without(run.states, gone) or self.may_need_unseen(run, gone)
-        if not lacks_majority and AVAILABILITY in self._raft._without:
+        if not lacks_majority and AVAILABILITY in left_out(self._raft):
             raise Inconclusive
         return lacks_majority
 

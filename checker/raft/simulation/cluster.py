@@ -71,7 +71,7 @@ class ResizableCluster(RaftSystem):
         if count < 1:
             raise UsageError(f"a cluster has at least one server, not {count}")
         other = ResizableCluster(self.states, self._operations_by_text, servers=count, lost_disks=self.lost_disks)
-        other._without = self._without
+        other.leave_out(self._without)
         return other
 
     def with_fixed_size(self) -> ResizableCluster:

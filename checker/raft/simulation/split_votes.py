@@ -12,6 +12,7 @@ from contextlib import closing, suppress
 from itertools import count
 from typing import Final, cast
 
+from checker.model.abilities import abilities_of
 from checker.model.environment import seed_kind
 from checker.model.system import Local
 from checker.objects.runtimes.base import TIMER
@@ -38,9 +39,9 @@ def _hides_timeouts(stepper: Stepper) -> bool:
     all nodes. No seed reaches the numbers that a node draws while it starts, either.
     """
     system = cast(ObjectSystem, stepper.system)
-    if any(system.opening.values()) and "random" in system._named_environment():
+    if any(system.opening.values()) and "random" in abilities_of(system)._named_environment():
         return True
-    system._make_all()
+    system.make_all()
     if not system.runner.driver.gaps.isdisjoint(START_GAPS):
         return True
     files = {code.co_filename for code in system.runner.control.finder.code.initial}

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from checker.model.lanes import set_urgent
 from checker.model.system import Deliver, Event, State, Step
-from checker.model.without import line_without
+from checker.model.without import left_out, line_without
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.tick_lengths import election_ticks
@@ -130,7 +130,7 @@ class TimeCheck:
                 self._fail_over(leader)
             elif leader is not None:
                 self._lose_follower(leader, self._run.random.uniform(*ABSENCES[self._experiment]))
-            if "split_votes" not in self._raft._without and self._raft.shows(has_equal_timeouts):
+            if "split_votes" not in left_out(self._raft) and self._raft.shows(has_equal_timeouts):
                 self._split_votes()
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)

@@ -23,7 +23,7 @@ from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, EventKind, Local
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.timed_event import TimedEvent
-from checker.raft.adapter import AdapterError, RaftAdapter
+from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.facts import Facts
 from checker.raft.adapter.inference.guesses import shows_leader
@@ -31,7 +31,6 @@ from checker.raft.adapter.inference.watching import UnknownServers
 from checker.raft.adapter.programs import Conventions
 from checker.raft.adapter.rules import RULES
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.system import _variant_of
 from checker.raft.adapter.tick_lengths import election_ticks
 from checker.raft.adapter.timers import MOST_TICKS
 from checker.raft.adapter.trial import RaftRaised, Trial, TrialResult
@@ -58,14 +57,12 @@ _EARLY_FAILURE: Final = Caveat(
     "a server fails even without faults, so only exceptions were looked for", CaveatKind.INCONCLUSIVE
 )
 _MAJORITY: Final = "commit_on_majority"
-_ATTRIBUTE: Final = "without_inference"
 
 
 class UninferredRaft(RaftAdapter):
-    """The attribute `without_inference` of the adapter `whole`. `unlearnt` tells a report why it is used."""
+    """The attribute `without_inference` of an adapter. `unlearnt` tells a report why it is used."""
 
     GUIDE = f"{__name__}:ClockGuide"
-    whole: RaftAdapter
     unlearnt = "without_inference reads only the fields of server="
     timeout_s = 0.0  # until the first campaign, or else that of a follower
 
@@ -75,7 +72,7 @@ class UninferredRaft(RaftAdapter):
     @cached_property
     def facts(self) -> Facts:
         """The facts, without the probes for greetings."""
-        return self._unpinned.facts if self._is_pinned else Facts(self._stated_raft())
+        return self._unpinned.facts if self.arguments.is_pinned else Facts(self._stated_raft())
 
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
@@ -133,26 +130,7 @@ class UninferredRaft(RaftAdapter):
 
     def name_in_reports(self) -> str:
         """Return the name of the whole adapter."""
-        return self.whole.name_in_reports()
-
-    def __reduce__(self) -> Any:
-        if self._with_faults is not None:
-            return super().__reduce__()
-        if self._original is self:
-            return without_inference, (self.whole,)
-        return _variant_of, (self._original, self._servers, self.chosen_settings, self._is_pinned)
-
-
-def without_inference(raft: RaftAdapter) -> RaftAdapter:
-    """Return that attribute of *raft*. Raise AdapterError unless it has a command line."""
-    whole = raft._original
-    if not whole._is_program:
-        raise AdapterError(f"only an adapter with a command line has {_ATTRIBUTE}; leave it out")
-    if _ATTRIBUTE not in whole._copies:
-        other = whole._new_original(_ATTRIBUTE)
-        other.__class__ = UninferredRaft
-        cast(UninferredRaft, other).whole = whole
-    return whole._copies[_ATTRIBUTE]._variant(raft._servers, raft.chosen_settings, pins=raft._is_pinned)
+        return self._first.name_in_reports()
 
 
 class _ClockedServers(UnknownServers):

@@ -116,7 +116,7 @@ class ScriptPlayer:
     def __init__(self, run: Run, seed: int, timers: NodeTimers | None = None) -> None:
         self.run, self.test, self._seed = run, cast(MaelstromTest, run.rules.system), seed
         self._random, self._jitter_ms = Random(seed % SEEDS), JITTERS_MS[seed % SEEDS % len(JITTERS_MS)]
-        self._timers = timers or CachedTimers(run, self.test._deadline_kinds)
+        self._timers = timers or CachedTimers(run, self.test.deadline_kinds)
         self.clock = VirtualClock(self._schedule_messages, timers=self._timers)
         self.clients = range(len(self.test.servers), len(self.test.servers) + len(self.test.clients))
         self._events = {call: name for name, call in self.test.client_events.items()}

@@ -13,6 +13,7 @@ from typing import Any, Final
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import Description
 from checker.model.network import DROPS
 from checker.model.preemption import PREEMPTIONS
@@ -218,12 +219,12 @@ class MaelstromTest(Service):
         return _without_noise(whole)
 
     @property
-    def _ticks(self) -> dict[str, int]:
+    def tick_gaps(self) -> dict[str, int]:
         return {}  # `init` and `topology` happen once
 
     def _named_environment(self) -> Collection[str]:
         """Give the seed and the time also to code with threads, since they decide its preemptions."""
-        named: Collection[str] = self.system._named_environment()
+        named: Collection[str] = abilities_of(self.system)._named_environment()
         return {*named, "clock", "random"} if self.has_threads else named
 
     @property

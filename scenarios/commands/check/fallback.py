@@ -40,7 +40,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
     """
     assert options.reference is not None
     raft = load_name(options.reference, "a system")
-    is_program = hasattr(type(raft), WITHOUT_INFERENCE[1:]) and not isinstance(raft, type) and raft._is_program
+    is_program = hasattr(type(raft), WITHOUT_INFERENCE[1:]) and not isinstance(raft, type) and raft.arguments.is_program
     if not is_program or SearchKind.SAMPLED not in options.searches or options.reference.endswith(WITHOUT_INFERENCE):
         return load(options)
     from checker.raft.adapter.errors import AdapterError, ServerFailedError, UnreadMessagesError
@@ -52,7 +52,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         cause: BaseException | None = error
         while cause is not None and not isinstance(cause, AdapterError | _TooSlow):
             cause = cause.__cause__
-        is_slow, stated = isinstance(cause, _TooSlow), raft._stated
+        is_slow, stated = isinstance(cause, _TooSlow), raft.arguments.stated
         has_failed = cause is not None and isinstance(cause.__cause__, ServerFailedError)
         reads_messages = stated.message or stated.system.decode or stated.system.message_aliases
         if not (is_slow or has_failed) and (cause is None or reads_messages):

@@ -225,7 +225,7 @@ def _built_in(options: CheckOptions) -> Subject:
         options=chosen,
     )
     system = plain if is_recovery else _with_clients(options, plain)
-    system._without = frozenset({*options.ruled_out, *options.without} & FAULTS_AND_DEMANDS.keys())
+    system.leave_out({*options.ruled_out, *options.without} & FAULTS_AND_DEMANDS.keys())
     own = {reference: own_property(given, reference) for reference, given in _invariants(options).items()}
     if SearchKind.SAMPLED in options.searches:
         properties = [*_without_ignored(options, promised_properties(system), system), *own.values()]

@@ -93,7 +93,7 @@ class AdaptedRaft(RaftDialect):
 
         A command line promises no size at all. For example, its list of peers may not be empty.
         """
-        if servers is not None and (servers > max(SIZES) or system._is_program) and is_in_suite(path):
+        if servers is not None and (servers > max(SIZES) or system.arguments.is_program) and is_in_suite(path):
             try:
                 other = system.with_servers(servers)
                 initial_state(other, other.actors[-1])
@@ -152,7 +152,7 @@ class AdaptedRaft(RaftDialect):
         if reason is not None:
             way_out = "give RaftAdapter a function of the names"
             way_out += " that can make this many" * ((self.header.server_count or 0) > max(SIZES))
-            if self.system._is_program:
+            if self.system.arguments.is_program:
                 way_out = "let {peers:...} in the command line, or files=, give the program a cluster of any size"
             return OtherSize.of(reason, way_out) if mode == "sim" else reason
         needs = {*self.needs, *["single_server"] * (len(self.actors) == 1)}

@@ -140,7 +140,7 @@ class BuiltInPlan(RaftPlan):
             return parts.system(requests)
         orders = (*parts.orders, *open_orders(parts.states.options, parts.servers, parts.joining))
         system = evolve(parts, orders=orders).system(requests, lost_disks="wipe" in self.kinds)
-        system._without = frozenset(self.run.instance.header.without)
+        system.leave_out(self.run.instance.header.without)
         return system
 
     def _with_clients(self, system: RaftSystem, start: GlobalState) -> dict[str, Any]:

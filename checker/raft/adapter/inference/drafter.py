@@ -13,11 +13,12 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from platform import python_version
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, cast
 
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError
+from checker.model.abilities import abilities_of
 from checker.model.caveats import Caveat
 from checker.model.describing.description import shorten, show
 from checker.model.describing.tracebacks import explanation_of
@@ -231,7 +232,7 @@ class Drafter:
                 calls = (kind for kind in kinds_by_name(system) if re.fullmatch(r"command|call_\d+", kind))
                 system.wrap_events(dict.fromkeys(calls, _output_result))
             if probed_size and source.program:  # after a failure, `initial` starts all programs again for each server
-                system._made(system.actors[-1])
+                system.made_state(system.actors[-1])
                 return system
             states = [*map(system.initial, system.actors)]
             self._has_seen_raft = self._has_seen_raft or system.read(states[0], _has_role_or_term)
@@ -299,7 +300,8 @@ class Drafter:
                         chosen = system, source.program, wait_ms
                     if has_role:
                         break
-                wait_ms += 1 + min((timer.left_ms for timer in system._pending_timers(state)), default=0)
+                timers = cast(Any, abilities_of(system)._pending_timers)(state)
+                wait_ms += 1 + min((timer.left_ms for timer in timers), default=0)
                 source = evolve(source, program=evolve(program, start_wait_s=wait_ms / 1000))
                 system = self._system(source)
         system, self.source.program, wait_ms = chosen or (first, program, 0)

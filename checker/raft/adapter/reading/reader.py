@@ -99,7 +99,7 @@ class Reader(MessageReader):
 
     def read_server(self, state: Any) -> ServerView:
         """Return the view of *state* as it is now. Equal logs of plain data are usually the same `Log`."""
-        view: ServerView = self.ask(state, self._read_server)
+        view: ServerView = self.ask(state, self.read_object)
         return view
 
     def answer(self, output: Hashable) -> Confirmation | None:
@@ -115,7 +115,8 @@ class Reader(MessageReader):
             raise fields.wrong(show(fields.given), 'return {"command": n}, {"read": n, "value": v} or None')
         return None
 
-    def _read_server(self, thing: Any) -> ServerView:
+    def read_object(self, thing: Any) -> ServerView:
+        """Return the view of the server *thing*, which is the object itself and not its state."""
         fields = ReturnedFields("server", self.translate_server, thing, SERVER_FIELDS)
         role, log = word_of(fields.need("role")), as_pairs(fields.need("log"))
         content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)

@@ -291,7 +291,11 @@ def test_a_change_of_members_must_succeed():
 @pytest.mark.parametrize(("lost", "demand"), [("read", "read"), ("nothing", None)])
 def test_each_of_several_reads_must_succeed(lost, demand):
     builtin = adapt(Options(linearizable_reads=True))
-    read_server, read_message, read_reply = builtin._readers
+    read_server, read_message, read_reply = (
+        builtin.arguments.stated.server,
+        builtin.arguments.stated.message,
+        builtin.arguments.reply,
+    )
 
     def reply(output):
         answer = read_reply(output)

@@ -292,7 +292,7 @@ def test_an_adapted_raft_does_its_background_work_when_the_faults_have_ended():
 @pytest.mark.parametrize("events", [{}, {"expire": None}], ids=["with expire", "without"])
 def test_an_adapted_leader_is_not_blamed_for_a_transfer_whose_order_is_lost(events):
     builtin = adapt(Options(transfer=True), mixin=find_mutant("never_hands_over").rules)
-    server, message, reply = builtin._readers
+    server, message, reply = builtin.arguments.stated.server, builtin.arguments.stated.message, builtin.arguments.reply
     raft = RaftAdapter(
         builtin.system,
         server=server,

@@ -200,10 +200,10 @@ def test_each_kind_of_expiry_reaches_only_its_role():
 
 def test_a_raft_whose_servers_never_return_adds_outsiders_in_their_place(result_of):
     with_outsiders = adapt(MEMBERS)
-    arguments = dict(zip(("server", "message", "reply"), with_outsiders._readers, strict=True))
+    stated = with_outsiders.arguments.stated
+    arguments = {"server": stated.server, "message": stated.message, "reply": with_outsiders.arguments.reply}
     arguments |= {"features": ["membership"], "habits": ["no_return"]}
-    system = with_outsiders._stated.system
-    rafts = (RaftAdapter(system, **arguments, settings=one) for one in ({"outsiders": [0, 1, 2]}, None))
+    rafts = (RaftAdapter(stated.system, **arguments, settings=one) for one in ({"outsiders": [0, 1, 2]}, None))
 
     assert [result_of(raft, "membership/added_server_can_lead").verdict for raft in rafts] == ["pass", "skip"]
 
