@@ -6,7 +6,8 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from checker.traces.trace import Trace
+from checker.traces.lines import messages_of
+from checker.traces.trace import StepKind, Trace
 
 # The marks of `checker.workloads.clients`. Stored traces have them too, so they never change.
 _CALL: Final = "client_call"
@@ -20,6 +21,7 @@ class CallBar:
 
     `outcome` is `ok`, `failed`, `unknown`, or `open` if the run ends first.
     If it `is_unexplained`, its result violates a property.
+    `arrivals` has the steps in which its request reaches a node. For the check, the call begins at the first of them.
     """
 
     client: str
@@ -29,19 +31,25 @@ class CallBar:
     outcome: str = "open"
     result: str = ""
     is_unexplained: bool = False
+    arrivals: tuple[int, ...] = ()
 
 
 def call_bars(trace: Trace) -> list[CallBar]:
     """Return the calls of *trace* in the order of their beginnings."""
     bars: list[CallBar] = []
     latest: dict[str, int] = {}  # the place of each client's call
+    requests: dict[tuple[str, str], int] = {}  # the same by client and text, which a retry and a duplicate keep
+    messages = messages_of(trace)
     broken = {violation.step for violation in trace.violations if violation.property != "recovers"}
     for number, step in enumerate(trace.steps, 1):
         client, place = str(step.actor), latest.get(str(step.actor))
-        if _CALL in step.marks and step.sent:
+        arrived = messages.get(step.message) if step.kind is StepKind.DELIVER and step.message is not None else None
+        if arrived and (called := requests.get((arrived.source, arrived.text))) is not None:
+            bars[called] = evolve(bars[called], arrivals=(*bars[called].arrivals, number))
+        elif _CALL in step.marks and step.sent:
             if place is not None and bars[place].outcome == "open":
                 bars[place] = evolve(bars[place], last=number, outcome="unknown", result="timed out")
-            latest[client] = len(bars)
+            latest[client] = requests[client, step.sent[0].text] = len(bars)
             bars.append(CallBar(client, step.sent[0].text.rpartition(" id=")[0], number, len(trace.steps)))
         elif place is not None and _RETRY in step.marks:
             bars[place] = evolve(bars[place], last=len(trace.steps), outcome="open", result="")

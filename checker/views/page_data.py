@@ -13,12 +13,13 @@ of a log. So the size grows with what happens, not with the number of steps time
                                                a further T has the user's own fields
      "described": BOOLEAN,                     whether the system describes its states itself
      "opens": STEP, "headline": TEXT,
+     "blamed": STEP,                           the step that the header quotes, or 0
      "loop": [STEP, STEP] or null,             the first and the last of the steps that repeat
      "recovery": [[STEP, STEP], ...] or null,  the first and the last step of each idle part of the recovery phase
      "about": [[TEXT, TEXT], ...],
      "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
      "commands": [[STEP, INDEX, T, T, T, [[T, T, T], ...]], ...],    of an application: client, command, answer, changes
-     "calls": [[LANE, STEP, STEP, T, TEXT, T, BOOLEAN], ...],    of a service, with the fields of `calls.CallBar`
+     "calls": [[LANE, STEP, STEP, T, TEXT, T, BOOLEAN, [STEP, ...]], ...],    of a service, each a `calls.CallBar`
      "steps": [{"kind": one of checker.traces.trace.StepKind,
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
@@ -52,6 +53,7 @@ from checker.model.write_faults import FAULT_MARKS
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
+from checker.traces.quotes import blamed_step
 from checker.traces.recording import changed_fields
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
@@ -97,6 +99,7 @@ class _Writer:
             "described": trace.described,
             "opens": opening_step(trace),
             "headline": headline,
+            "blamed": blamed_step(trace.blamed or trace) if trace.violation else 0,
             "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.blamed or trace)) else None,
             "recovery": [[steps[0], steps[-1]] for steps in idle_ranges(trace)] or None,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],
@@ -231,7 +234,8 @@ class _Writer:
 
     def _call(self, bar: CallBar) -> list[object]:
         operation, result = self._all((bar.operation, bar.result))
-        return [self._lane(bar.client), bar.first, bar.last, operation, bar.outcome, result, bar.is_unexplained]
+        lane = self._lane(bar.client)
+        return [lane, bar.first, bar.last, operation, bar.outcome, result, bar.is_unexplained, bar.arrivals]
 
     def _departure(self, departure: Departure) -> list[object]:
         rows = [self._all((one.name, one.here, one.reference)) for one in departure.differences]

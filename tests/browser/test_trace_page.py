@@ -13,6 +13,7 @@ from checker.model.describing.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder
+from scenarios.session import ScenarioSession
 from tests.unit.checker.views.applications import overbooked
 from tests.unit.checker.views.samples import SAMPLES, departing, hostile, long_run
 
@@ -122,6 +123,49 @@ def test_keys_move_between_steps(show: Show) -> None:
         page.keyboard.press(key)
         assert selected(page) == step, key
     assert page.url.endswith(f"#step={departure}")
+
+
+@pytest.fixture
+def late_read() -> Trace:
+    """A `get` is called before a `put`, but arrives only after that has ended, and returns the old value."""
+    session = ScenarioSession.of_system("examples.primary_backup:stale_read")
+    lines = ["client c1 get x via a", *["tick b"] * 4, "client c2 put x 2 to b", "deliver reply", "duplicate get"]
+    for line in (*lines, "drop get nth 1", "deliver get", "deliver reply"):
+        session.execute(line)
+    trace = session.result().trace
+    assert trace is not None and trace.violation is not None
+    return trace
+
+
+def test_the_bar_of_a_call_begins_when_its_request_arrives(show: Show, late_read: Trace) -> None:
+    page = show(late_read)
+
+    for picture, start, length in ((".diagram", "y", "height"), (".calls", "x", "width")):
+        get, put = (bar.bounding_box() for bar in page.locator(f"{picture} rect.call").all())
+        assert get is not None and put is not None
+        assert put[start] + put[length] < get[start], picture
+
+
+def test_n_leads_to_the_blamed_step_and_the_violation_of_a_service(show: Show, late_read: Trace) -> None:
+    page = show(late_read)
+    page.keyboard.press("Home")
+
+    for step in (11, 12):
+        page.keyboard.press("n")
+        assert selected(page) == step
+
+
+def test_a_click_on_a_call_shows_its_steps(show: Show, late_read: Trace) -> None:
+    page = show(late_read)
+
+    page.locator(".calls").get_by_text("put x 2").click()
+
+    assert selected(page) == 6
+    assert page.locator(".in-call .number").all_inner_texts() == ["6", "7", "8"]
+    page.locator(".calls").get_by_text("get x").click()
+    assert page.locator(".in-call .number").all_inner_texts() == ["1", "11", "✗ 12"]
+    assert page.locator(".calls tbody tr").count() == 2
+    assert accessibility_faults(page) == []
 
 
 def test_the_live_region_says_what_a_step_did(show: Show) -> None:

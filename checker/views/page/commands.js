@@ -20,13 +20,14 @@ function statesOf(actors) {
   return [...names].map(([state, servers]) => [servers.join(" "), state]);
 }
 
-function Commands({ run, number, actors }) {
+function Commands({ run, number, actors, select }) {
   const applied = run.commands.filter(([step]) => step <= number);
   const hasClients = new Set(run.commands.map(([, , client]) => client)).size > 1;
   const last = useRef(null);
   useLayoutEffect(() => { last.current?.scrollIntoView({ block: "nearest" }); }, [applied.length]);
   const row = ([step, index, client, command, answer, changes]) => html`
-    <tr class=${classNames(step === number && "now")} ref=${index === applied.at(-1)[1] ? last : null}>
+    <tr class=${classNames(step === number && "now")} ref=${index === applied.at(-1)[1] ? last : null}
+        onClick=${() => select(step)}>
       <td><a href=${`#step=${step}`}>${step}</a></td>
       <th scope="row">${hasClients && html`<span class="part">${run.text(client)} </span>`}${run.text(command)}</th>
       <td class="answer">${run.text(answer)}</td>

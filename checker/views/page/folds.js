@@ -97,10 +97,10 @@ function rowFinder(rows) {
 
 /** Return what happens in a fold, the most frequent first: `["12 AppendEntries", "3 heartbeat"]`. */
 function contentsOf(run, { first, last }) {
-  const counts = new Map();
+  const counts = new Map(), calls = new Set(run.calls.map((call) => call.first));
   for (let step = first; step <= last; step++) {
     const { verb, kind, rest } = eventOf(run, step);
-    const name = run.steps[step - 1].kind === "note" ? "note" : verb ||
+    const name = run.steps[step - 1].kind === "note" ? "note" : calls.has(step) ? "call" : verb ||
       kind || rest.replace(/^deliver /, "").split(" ")[0];
     counts.set(name, (counts.get(name) || 0) + 1);
   }

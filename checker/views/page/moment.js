@@ -72,7 +72,7 @@ function Legend({ hasLogs, hasDepartures, hasLandmarks }) {
 }
 
 /** The selected step. *varying* has the names of the fields that change in the run; others are folded. */
-function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
+function Moment({ run, number, actors, varying, select, hasLandmarks, hasDepartures }) {
   const { verb, kind, rest } = eventOf(run, number);
   const step = run.steps[number - 1] || {};
   const names = [...new Set(actors.flatMap(({ fields }) => Object.keys(fields)))];
@@ -98,8 +98,8 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
       stated=${broken.map(([, property]) => property)} />`}
     ${step.printed && html`<pre class="lines" aria-label="printed">${step.printed.map(run.text).join("\n")}</pre>`}
     <${Parts} run=${run} parts=${parts.filter((part) => !isOwnPart(part))} />
-    <${Calls} run=${run} number=${number} />
-    ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} />`}
+    <${Calls} run=${run} number=${number} select=${select} />
+    ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} select=${select} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
     <${Rest} run=${run} step=${step} />

@@ -17,13 +17,22 @@ function readRun(data) {
     for (const number of lost) end(number, false);
   });
   const entries = data.entries.map(([term, command]) => ({ term, text: text(command) }));
-  const run = { ...data, text, messages, entries, last: data.steps.length };
+  const calls = data.calls.map((call) => readCall(call, text));
+  const run = { ...data, text, messages, entries, calls, last: data.steps.length };
   const phases = readPhases(run);
   const hasRoles = phases.flat().some(({ role }) => role);
   const hasTerms = phases.flat().some(({ term }) => term);
   const hasChanges = data.steps.some((step) => step.changes);
   return { ...run, phases, hasRoles, hasTerms, hasChanges,
     longest: longestLog(run), longestEvent: longestEvent(run, phases) };
+}
+
+/** Return a call of a client. Its `steps` are the call, the arrivals of its request, and the reply. */
+function readCall([lane, first, last, operation, outcome, result, isUnexplained, arrivals], text) {
+  const isAbandoned = text(result) === "timed out"; // its last step is the client's next call
+  const steps = [first, ...arrivals, ...(isAbandoned || outcome === "open" ? [] : [last])].sort((one, other) => one - other);
+  return { lane, first, last, operation: text(operation), outcome, result: text(result), isUnexplained, isAbandoned,
+    arrival: arrivals[0], steps };
 }
 
 /** Return the length of the longest event, with the role and term that may stand behind it. */

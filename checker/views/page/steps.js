@@ -1,6 +1,7 @@
 /* The list of steps, with the diagram in the same rows. Rows outside the window are not drawn. */
 
 import { html, useLayoutEffect, useMemo, useRef, useState } from "./preact.js";
+import { callAt } from "./calls.js";
 import { classNames, roleClass } from "./cluster.js";
 import { Diagram } from "./diagram.js";
 import { canFold, contentsOf, isFold, ranksOf, rowFinder, rowsOf } from "./folds.js";
@@ -51,11 +52,12 @@ function Fold({ run, row, top, letters, open }) {
   </div>`;
 }
 
-function Row({ run, step, top, letters, isSelected, broken, departs, select }) {
+function Row({ run, step, top, letters, isSelected, isInCall, broken, departs, select }) {
   const { verb, kind, rest } = eventOf(run, step);
   const data = run.steps[step - 1] || { kind: "start" };
   const phase = phaseBegun(run, step), fault = faultOf(run, step);
   const look = classNames("row", data.kind, isSelected && "selected", broken && "broken", departs && "departs",
+    isInCall && "in-call",
     ["note", "network"].includes(data.kind) && data.actor === undefined && "heading",
     data.message !== undefined && !hasChanged(run, step) && !broken && !fault && "quiet");
   return html`<div role="option" id=${`step-${step}`} class=${look} aria-selected=${String(isSelected)}
@@ -90,14 +92,14 @@ function Loop({ run, rowOf, rowHeight }) {
   return html`<div class="loop" style=${place} title="these steps repeat">∞</div>`;
 }
 
-/** Return the rows, and the functions that open and close folds. The selected step is never folded. */
+/** Return the rows, and the functions that open and close folds. The selected step and its call are never folded. */
 function useRows(run, selected, marked) {
   const ranks = useMemo(() => ranksOf(run, marked), []);
   const [{ opened, showsAll }, setFolds] = useState({ opened: [], showsAll: !canFold(run) });
   const seen = useRef([]); // what was selected stays open, so that no row moves under the pointer
   const [rows, rowOf] = useMemo(() => {
-    if (!showsAll && !seen.current.some(({ first }) => first === selected)) {
-      seen.current.push({ first: selected, last: selected });
+    for (const step of showsAll ? [] : callAt(run, selected)?.steps ?? [selected]) {
+      if (!seen.current.some(({ first }) => first === step)) seen.current.push({ first: step, last: step });
     }
     const found = rowsOf(run, ranks, [...opened, ...seen.current], showsAll);
     return [found, rowFinder(found)];
@@ -134,11 +136,12 @@ function Steps({ run, selected, select, broken, departing, marked }) {
   const drawn = rows.slice(first, view.top + view.rows + SPARE + 1);
   const pitch = lanePitch(run, view.width);
   const letters = Math.floor((view.width - pitch * run.lanes.length - NUMBER) / WIDE_LETTER);
+  const callSteps = callAt(run, selected)?.steps ?? [];
   const drawRow = (row, place) => {
     const step = row.first, common = { key: `${step} ${row.last}`, run, letters, top: `${(first + place) * rowHeight}px` };
     return isFold(row) ? html`<${Fold} ...${common} row=${row} open=${open} />`
       : html`<${Row} ...${common} step=${step} select=${select} isSelected=${step === selected}
-          broken=${broken.has(step)} departs=${departing.has(step)} />`;
+          isInCall=${callSteps.includes(step)} broken=${broken.has(step)} departs=${departing.has(step)} />`;
   };
   const sizes = { "--lanes": `${pitch * run.lanes.length}px`, "--row": `${rowHeight}px` };
   return html`<div class="steps" ref=${scroller} onScroll=${look}>

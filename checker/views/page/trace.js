@@ -10,8 +10,10 @@ const LONG_LOG = 6; // entries; more need a wider place for the cluster
 const PAGE = 20; // steps that the keys Page Up and Page Down move
 const run = readRun(JSON.parse(document.getElementById("data").textContent));
 const links = [...document.querySelectorAll("header a")];
-const landmarks = links.map((link) => Number(link.dataset.step));
 const broken = new Set(run.violations.map(([step]) => step));
+// The header has no link to the step that the page opens at.
+const landmarks = [...links.map((link) => Number(link.dataset.step)), ...(broken.size > 0 ? [run.opens] : []),
+  ...(run.blamed ? [run.blamed] : [])].sort((one, other) => one - other);
 const departing = new Set(run.steps.flatMap((step, place) => (step.departure ? [place + 1] : [])));
 const varying = new Set(run.steps.flatMap((step) => Object.values((run.described ? step.fields : step.changed) || {}))
   .flatMap((fields) => (run.described ? Object.keys(fields) : fields)).map(run.text));
@@ -64,8 +66,8 @@ function App() {
   }, [selected]);
   return html`<${Steps} run=${run} selected=${selected} select=${select} broken=${broken} departing=${departing}
       marked=${landmarks} />
-    <${Moment} run=${run} number=${selected} actors=${actors} varying=${varying} hasLandmarks=${links.length > 0}
-      hasDepartures=${departing.size > 0} />`;
+    <${Moment} run=${run} number=${selected} actors=${actors} varying=${varying} select=${select}
+      hasLandmarks=${landmarks.length > 0} hasDepartures=${departing.size > 0} />`;
 }
 
 const main = document.getElementById("run");
