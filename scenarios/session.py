@@ -15,6 +15,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -51,6 +52,8 @@ from scenarios.runner.verbs import HANDLERS
 if TYPE_CHECKING:
     from checker.engine.watchdog import ProgressCallback
     from checker.model.state_space import Action
+    from checker.search.report import Counterexample
+    from scenarios.runner.exploration import Plan
 
 UNTITLED: Final = "untitled.scenario"
 
@@ -68,7 +71,8 @@ class SearchResult:
     """The result of a search. `lines` lead to what it found, and are empty if it found nothing.
 
     `violated` is the property that breaks after them, with the reason; both are empty if they lead to the goal.
-    `is_complete` is False if a limit or the user has stopped the search.
+    `is_complete` is False if a limit or the user has stopped the search, or if it has only sampled runs.
+    `is_found` is True also if the first state is the one that was wanted. `summary` says how much was searched.
     """
 
     lines: tuple[str, ...]
@@ -76,6 +80,8 @@ class SearchResult:
     reason: str
     states: int
     is_complete: bool
+    is_found: bool = False
+    summary: str = ""
 
 
 class ScenarioSession:
@@ -339,7 +345,7 @@ class ScenarioSession:
     @restarts_for_threads
     def search(
         self,
-        bounds: Mapping[str, int],
+        bounds: Mapping[str, int] | None = None,
         *,
         goal: str | None = None,
         commands: Sequence[str] = (),
@@ -349,27 +355,35 @@ class ScenarioSession:
     ) -> SearchResult:
         """Search every run from here, within *bounds*, for a violated property or for a state in which *goal* holds.
 
-        *bounds* has a number for each budget, such as `{"timeouts": 2, "crashes": 1}`. *goal* is a condition of the
-        language. The clients may send *commands*, such as `c1 credit 5`. *progress* is called twice a second with a
-        `SearchProgress`, and the search ends early when *stop* returns True.
+        *bounds* has a number for each budget, such as `{"timeouts": 2, "crashes": 1}`. Within them, the clients may
+        send *commands*, such as `c1 credit 5`. Without *bounds*, the search is the random simulation of `raftframe
+        check`. *goal* is a condition of the language. *progress* is called twice a second with a `SearchProgress`,
+        and the search ends early when *stop* returns True.
         """
-        from scenarios.runner.exploration import search_from  # slow to import: the compiled kernel
+        from scenarios.runner.exploration import plan_and_goal  # slow to import: the compiled kernel
+        from scenarios.runner.unbounded import simulate
 
         statement = self._search_statement(bounds, goal, commands, time_s)
         with self.importing():
             try:
-                report = search_from(self._run, statement, progress=progress, stop=stop or (lambda: False))
+                plan, wanted = plan_and_goal(self._run, statement)
+                search = partial(simulate, plan) if bounds is None else plan.search
+                report = search(wanted, progress, stop or (lambda: False))
             except ActionError as error:
                 raise LineError(str(error)) from error
             violated = report.violations[0] if report.violations else None
-            found = violated or report.reached
-            lines = () if found is None else self._lines_for(found.schedule)
+            if violated is not None:
+                lines = self._lines_to_violation(plan, violated)
+            else:
+                lines = () if report.reached is None else self._lines_for(report.reached.schedule)
         return SearchResult(
             lines,
             violated.property if violated is not None else "",
             violated.reason if violated is not None else "",
             report.states,
             report.complete,
+            is_found=violated is not None or report.reached is not None,
+            summary=report.summary(" ".join(f"{name}={most}" for name, most in (bounds or {}).items() if most)),
         )
 
     @property
@@ -386,8 +400,11 @@ class ScenarioSession:
         return [kind for kind, own in self._instance.vocabulary.budgets.items() if own == budget]
 
     def _search_statement(
-        self, bounds: Mapping[str, int], goal: str | None, commands: Sequence[str], time_s: int
+        self, bounds: Mapping[str, int] | None, goal: str | None, commands: Sequence[str], time_s: int
     ) -> tree.Explore | tree.Reach:
+        if bounds is None and commands:
+            raise UsageError("a random simulation chooses its own commands: leave them out, or add bounds")
+        bounds = bounds or {}
         if "commands" in bounds and "commands" not in self.budgets:
             raise UsageError("a search needs the commands, not their number: write commands=['c1 credit 5']")
         wrong = [budget for budget in bounds if budget not in self.budgets]
@@ -402,6 +419,17 @@ class ScenarioSession:
         statement = self._load(text).statements[-1]
         assert isinstance(statement, tree.Explore | tree.Reach)
         return statement
+
+    def _lines_to_violation(self, plan: Plan, violated: Counterexample) -> tuple[str, ...]:
+        """Return the lines of the run *violated*. One line `recovers` stands for its recovery phase."""
+        from scenarios.runner.counterexamples.counterexample import DRAFTING
+
+        lines = self._lines_for(violated.schedule[: violated.trace.faults_end])
+        if violated.trace.faults_end is None:
+            return lines
+        with DRAFTING:
+            file = plan.recovery_scenario(violated, {"handlers": HANDLERS, "headers": {}, "place": None})
+        return (*lines, *(line for line in file.checks if not line.startswith("#")))
 
     def _lines_for(self, actions: Iterable[Action]) -> tuple[str, ...]:
         """Return the lines that carry out the *actions* of a search."""

@@ -162,14 +162,14 @@ def render_pytest(
     )
 
 
-def render_scenario_test(scenario: str, name: str) -> str:
-    """Return the text of a test that runs *scenario*, which violates the property *name*."""
-    function = re.sub(r"\W", "_", name)
+def render_scenario_test(scenario: str, name: str | None) -> str:
+    """Return the text of a test that runs *scenario*, which violates the property *name*, if any."""
+    function = re.sub(r"\W", "_", name or "scenario")
     return _SCENARIO_TEMPLATE.format(header=_header(name, ""), scenario=_as_literal(scenario), function=function)
 
 
-def _header(name: str, found_by: str) -> str:
-    header = f"A run that violates {name}. raftframe {RELEASE} wrote it; keep it as a regression test."
+def _header(name: str | None, found_by: str) -> str:
+    header = f"A run that violates {name or 'nothing'}. raftframe {RELEASE} wrote it; keep it as a regression test."
     return _in_quotes(f"{header}\n\nFound by: {one_line(found_by)}\n" if found_by else header)
 
 

@@ -11,7 +11,8 @@ from attrs import asdict, define, field
 
 from checker.errors import USER_ERRORS, UsageError
 from checker.traces.files import write_new_file
-from scenarios.explorer.position import ActorView, Json, SavedFile, SearchRequest, SearchSummary
+from scenarios.explorer.position import ActorView, Json, SearchRequest, SearchSummary
+from scenarios.explorer.saving import SavedFile, file_for, new_file
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunLine, RunTree
 from scenarios.session import ScenarioSession
@@ -21,15 +22,19 @@ if TYPE_CHECKING:
 
 
 STARTING: Final = "starting ... The first search on a machine compiles code, for up to a minute."
+SEARCH_TIME_S: Final = 30  # as in `raftframe check`
 
 
 @define
 class RunningSearch:
-    """A search on a thread of its own. `found` or `problem` is its end."""
+    """A search on a thread of its own. `found` or `problem` is its end.
 
-    number: int  # of the line after which it begins
+    No other thread may run the system meanwhile, so a page that opens gets the earlier answer `page`.
+    """
+
     start: ScenarioPosition
     request: SearchRequest
+    page: Json
     progress: str = STARTING
     is_stopped: bool = False
     found: SearchSummary | None = None
@@ -44,18 +49,22 @@ class RunningSearch:
             self.problem = str(error) or type(error).__name__
 
     def _report(self, progress: SearchProgress) -> None:
-        self.progress = f"{progress.states:,} states, depth {progress.depth}, {progress.seconds:.0f} s"
+        done = f"{progress.states:,} " + (
+            "events" if self.request.bounds is None else f"states, depth {progress.depth}"
+        )
+        self.progress = f"{done}, {progress.seconds:.0f} s"
 
 
 @define
 class Explorer:
-    """Answers the page. `folder` is where it saves files."""
+    """Answers the page. `folder` is where it saves files, and `selected` is the line that the page shows."""
 
     tree: RunTree
     folder: Path
     selected: int = 0
     note: str = ""  # about the file that was opened
     _search: RunningSearch | None = field(default=None, init=False)
+    _result: SearchSummary | None = field(default=None, init=False)  # of the last search, which several tabs may follow
 
     @classmethod
     def of_start(cls, session: ScenarioSession, title: str) -> Explorer:
@@ -80,13 +89,16 @@ class Explorer:
         return ask(self, request)
 
     def open(self, request: Mapping[str, Any]) -> Json:
-        """Return everything that the page needs at first."""
+        """Return everything that the page needs at first. During a search, that includes its `progress`."""
+        if self._search is not None:
+            return {**self._search.page, "progress": self._search.progress}
         start = self.tree.position(0)
         about = {
             "title": start.title,
             "budgets": dict(start.budgets),
             "takes_commands": start.takes_commands,
             "example": start.example,
+            "time_s": SEARCH_TIME_S,
         }
         return {**self.select({"node": self.selected, **request}), **about, "note": self.note}
 
@@ -104,14 +116,16 @@ class Explorer:
         return self.tree.nodes[number]
 
     def _view(self, node: RunLine, request: Mapping[str, Any]) -> Json:
-        """Return the state after *node*, and the nodes that the page does not know yet."""
+        """Select *node*. Return the state after it, and the nodes that the page does not know yet."""
         position = self.tree.position(node.number)
-        parent = () if node.parent is None else self.tree.position(node.parent).actors()
+        parent = () if node.parent is None else self.tree.position(node.parent).actors(with_choices=False)
         before = {actor.name: actor for actor in parent}
+        actors = [_actor_as_json(actor, before.get(actor.name)) for actor in position.actors()]
+        self.selected = node.number
         return {
             "selected": node.number,
             "nodes": [_node_as_json(each) for each in self.tree.nodes[int(request.get("known", 0)) :]],
-            "actors": [_actor_as_json(actor, before.get(actor.name)) for actor in position.actors()],
+            "actors": actors,
             "broken": [asdict(each) for each in position.broken()],
             "clients": list(position.clients()),
             "file": self._free_name(),
@@ -124,33 +138,36 @@ class Explorer:
     # Searching
 
     def start_search(self, request: Mapping[str, Any]) -> Json:
-        """Begin a search after the line `node`."""
+        """Begin a search after the line `node`. Without `bounds`, it is a random simulation."""
+        bounds = request.get("bounds")
         wanted = SearchRequest(
-            {str(name): int(amount) for name, amount in request["bounds"].items()},
+            None if bounds is None else {str(name): int(amount) for name, amount in bounds.items()},
             str(request.get("goal", "")).strip(),
             tuple(filter(None, (command.strip() for command in str(request.get("commands", "")).split(",")))),
+            int(request.get("time_s", SEARCH_TIME_S)),
         )
-        number = self._node(request).number
-        self._search = search = RunningSearch(number, self.tree.position(number), wanted)
+        page = self.open({"node": request["node"]})
+        self._search = search = RunningSearch(self.tree.position(self.selected), wanted, page)
         search.thread = threading.Thread(target=search.run, name="search", daemon=True)
         search.thread.start()
         return {"progress": search.progress}
 
     def follow_search(self, request: Mapping[str, Any]) -> Json:
         """Return the progress of the search. At its end, return the view after the lines that it has found."""
-        search = self._search
-        if search is None:
+        if (search := self._search) is not None:
+            assert search.thread is not None
+            search.thread.join(timeout=0.2)
+            if search.thread.is_alive():
+                return {"progress": search.progress}
+            self._search, self._result = None, None
+            if search.found is None:
+                raise UsageError(search.problem)
+            self.selected = self.tree.follow(self.selected, search.found.lines).number
+            self._result = search.found
+        if self._result is None:
             raise UsageError("no search is running")
-        assert search.thread is not None
-        search.thread.join(timeout=0.2)
-        if search.thread.is_alive():
-            return {"progress": search.progress}
-        self._search = None
-        if search.found is None:
-            raise UsageError(search.problem)
-        last = self.tree.follow(search.number, search.found.lines)
-        after = f" after {search.progress}" if search.found.is_cut and search.progress != STARTING else ""
-        return {"result": f"{search.found.sentence}{after}", **self._view(last, request)}
+        view = self._view(self.tree.nodes[self.selected], request)
+        return {"result": self._result.sentence, "is_found": self._result.is_found, **view}
 
     def stop_search(self, _request: Mapping[str, Any]) -> Json:
         """End the search soon."""
@@ -172,22 +189,11 @@ class Explorer:
             write_new_file(path, saved.text.encode(errors="backslashreplace"))
         except OSError as error:
             raise UsageError(f"{path.name} cannot be written: {error.strerror}") from error
-        return {"path": str(path), "outcome": saved.outcome}
+        return {"path": str(path), "outcome": saved.outcome, "command": saved.command}
 
     def _file_to_save(self, request: Mapping[str, Any]) -> tuple[Path, SavedFile]:
-        path = self._new_file(str(request["name"]))
-        return path, self.tree.position(self._node(request).number).save(str(request["title"]), path)
-
-    def _new_file(self, name: str) -> Path:
-        """Return the path of the new file *name*. Raise UsageError for anything but the plain name of a new file."""
-        if name != Path(name).name or name.startswith(".") or not name.isprintable():
-            raise UsageError(f"{name!r} is not the name of a file: leave out folders")
-        if Path(name).suffix not in (".scenario", ".json", ".py"):
-            raise UsageError(f"{name!r} must end in .scenario, .json or .py")
-        path = self.folder / name
-        if path.exists() or path.is_symlink():
-            raise UsageError(f"{name} exists: choose another name")
-        return path
+        path, position = new_file(self.folder, str(request["name"])), self.tree.position(self._node(request).number)
+        return path, file_for(position.session, str(request["title"]).strip() or position.title, path)
 
 
 _Question = Callable[[Explorer, Mapping[str, Any]], Json]
@@ -201,7 +207,7 @@ _QUESTIONS: Final[Mapping[str, _Question]] = {
     "preview": Explorer.preview,
     "save": Explorer.save,
 }
-_DURING_A_SEARCH: Final = (Explorer.follow_search, Explorer.stop_search)
+_DURING_A_SEARCH: Final = (Explorer.open, Explorer.follow_search, Explorer.stop_search)
 
 
 def _node_as_json(node: RunLine) -> Json:

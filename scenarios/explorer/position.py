@@ -67,28 +67,18 @@ class BrokenProperty:
 
 @frozen
 class SearchRequest:
-    """A search from a position, within `bounds`. Without a `goal`, it looks for a violated property."""
+    """A search from a position: within `bounds`, or else a random simulation. It looks for a violation, or a `goal`."""
 
-    bounds: Mapping[str, int]
-    goal: str = ""
-    commands: tuple[str, ...] = ()
+    bounds: Mapping[str, int] | None
+    goal: str
+    commands: tuple[str, ...]
+    time_s: int
 
 
 @frozen
 class SearchSummary:
-    """The result of a search: the lines that lead to what it found, and a sentence about it.
-
-    `is_cut` is True if the search was stopped before it had found anything.
-    """
+    """The result of a search: the lines that lead to what it found, and a sentence about it."""
 
     lines: Sequence[str]
     sentence: str
-    is_cut: bool = False
-
-
-@frozen
-class SavedFile:
-    """The text of a file, and how a run of it ends."""
-
-    text: str
-    outcome: str
+    is_found: bool = False

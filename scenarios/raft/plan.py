@@ -12,7 +12,7 @@ from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import RaftSetup
 from scenarios.raft.store import HINT, command_text, is_operation
 from scenarios.raft.tree import Has, VaryRequest
-from scenarios.runner.counterexamples.counterexample import CounterexampleFile
+from scenarios.runner.counterexamples.endless_file import EndlessFile
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan
 
@@ -52,7 +52,7 @@ class RaftPlan(Plan):
         for command in commands:
             self._validate(command)
 
-    def recovery_scenario(self, stuck: Counterexample, where: Mapping[str, Any]) -> CounterexampleFile:
+    def recovery_scenario(self, stuck: Counterexample, where: Mapping[str, Any]) -> EndlessFile:
         from scenarios.raft.recovery_scenario import recovery_scenario  # slow to import: the guide of a Raft
 
         return recovery_scenario(self.run.setup, stuck, given=self.run.cluster.recorder.replayable_events, **where)

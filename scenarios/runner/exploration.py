@@ -49,7 +49,7 @@ from scenarios.runner.counterexamples.counterexample import (
     counterexample_of,
     replayable_events_of,
 )
-from scenarios.runner.counterexamples.endless_file import endless_counterexample
+from scenarios.runner.counterexamples.endless_file import EndlessFile, endless_counterexample
 from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved, as_action_error
@@ -111,7 +111,7 @@ class Plan:
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Finish the plan after all *options* were read. Raise ActionError if they do not go together."""
 
-    def recovery_scenario(self, stuck: Violated, where: Mapping[str, Any]) -> CounterexampleFile:
+    def recovery_scenario(self, stuck: Violated, where: Mapping[str, Any]) -> EndlessFile:
         """Return the file of a run that does not recover. Raise ValueError if the dialect has no line for that."""
         raise ValueError("this system has no line that checks recovery")
 
@@ -255,7 +255,7 @@ class Plan:
         def problem(views: Mapping[ActorId, State], history: object) -> str | None:
             try:
                 failed = evaluator(views, history).failed_part(condition)
-            except (Unresolved, NeedsRun):  # the latter only if a role has had no server so far
+            except Unresolved, NeedsRun:  # the latter only if a role has had no server so far
                 return None
             meaningful.add(name)
             if never:
@@ -527,21 +527,11 @@ def _endless_example(
     return endless_counterexample(run.setup, events, loop, violated, checks, **where)
 
 
-def search_from(
-    run: AnyRun,
-    statement: tree.Explore | tree.Reach,
-    *,
-    progress: ProgressCallback | None = None,
-    stop: Callable[[], bool] = never_stop,
-) -> Report:
-    """Return the report of the search that *statement* describes. The run stays as it is, and records nothing.
-
-    *progress* and *stop* are those of `checker.explore.check`.
-    """
+def plan_and_goal(run: AnyRun, statement: tree.Explore | tree.Reach) -> tuple[Plan, Predicate | None]:
+    """Return the plan of the search that *statement* describes, and its goal. The run stays as it is."""
     goals = [statement.condition] if isinstance(statement, tree.Reach) else []
     plan = plan_of(run, statement.options, goals)
-    goal = plan.predicate(goals[0], "the goal") if goals else None
-    return plan.search(goal, progress, stop)
+    return plan, plan.predicate(goals[0], "the goal") if goals else None
 
 
 # --- the plan --------------------------------------------------------------------------------------------------------

@@ -68,6 +68,7 @@ class NextEvent:
     """An event that can happen now. `line` makes it happen, `server` is where.
 
     `message` is the number of the message that the event is about. `effect` is None for faults, whose effect is plain.
+    `detail` tells events of one verb apart: it is their outcome, or the other end of a connection.
     """
 
     verb: str
@@ -75,6 +76,7 @@ class NextEvent:
     line: str
     effect: Effect | None = None
     message: int | None = None
+    detail: str = ""
 
 
 _EffectOf: TypeAlias = Callable[[str, Event, StepOutcome], Effect | None]
@@ -92,7 +94,8 @@ def next_events(cluster: Cluster, *, with_effects: bool = True, skipped: Collect
         for peer in (
             cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network_rules.has_connections else ()
         ):
-            yield NextEvent("disconnect", name, f"disconnect {' '.join(map(cluster.setup.name_in_line, (name, peer)))}")
+            ends = " ".join(map(cluster.setup.name_in_line, (name, peer)))
+            yield NextEvent("disconnect", name, f"disconnect {ends}", detail=peer)
         for envelope in cluster.messages.deliverable:
             if envelope.target == name:
                 yield from _message_events(cluster, envelope, effect_of)
@@ -122,14 +125,14 @@ def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) 
     line, event = cluster.line_for(name, kind), cluster.local_event(kind)
     if line is None:
         return
-    verb = kind if line.startswith(("event ", kind)) and cluster.setup.references else line.split()[0]
+    verb = cluster.verb_for(kind, line)
     outcomes = cluster.outcomes(name, event)
     if kind not in ("crash", "restart") and any(outcome.step.choice for outcome in outcomes):
         line = cluster.setup.choosing_line(kind, name)
     for outcome in outcomes:
         effect = effect_of(name, event, outcome)
         choice = choice_in_line(outcome.step.choice) or ' ("")' * (kind == POWER_FAILURE and len(outcomes) > 1)
-        yield NextEvent(verb, name, line + choice, effect)
+        yield NextEvent(verb, name, line + choice, effect, detail=outcome.step.choice)
 
 
 def _links(cluster: Cluster, name: str) -> Iterator[NextEvent]:
@@ -158,7 +161,8 @@ def _message_events(cluster: Cluster, envelope: Envelope, effect_of: _EffectOf) 
         else:
             for outcome in cluster.outcomes(name, event):
                 effect = effect_of(name, event, outcome)
-                yield NextEvent("deliver", name, line + choice_in_line(outcome.step.choice), effect, number)
+                choice = outcome.step.choice
+                yield NextEvent("deliver", name, line + choice_in_line(choice), effect, number, choice)
     for verb in ("drop", "duplicate"):
         if NETWORK_BUDGETS[verb] in FAULTS[cluster.setup.network]:
             yield NextEvent(verb, name, _message_line(verb, cluster, envelope), None, number)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from attrs import evolve
 
+from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.explore import Counterexample, Unbounded, check
+from checker.model.properties import Predicate
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
 from checker.model.system import Bounds, Step
@@ -68,22 +70,34 @@ def _ways_to_leave_out(plan: exploration.Plan, violated: Counterexample) -> list
     return [f"without `vary`, every event may happen; {ways} with `vary`"] if violated.schedule else []
 
 
-def explore(run: AnyRun, statement: tree.Explore) -> None:
-    """Search from the current state, with every event that the system has. The run continues from the same state."""
-    if exploration.is_temporal(statement.options):
-        raise ActionError("`eventually` needs an exhaustive search: choose its events, as in `vary deliver, timeout`")
-    plan = exploration.plan_of(run, statement.options, [])
+def simulate(
+    plan: exploration.Plan,
+    goal: Predicate | None = None,
+    progress: ProgressCallback | None = None,
+    stop: Callable[[], bool] = never_stop,
+) -> SampledReport:
+    """Return the report of a random simulation of *plan*. The other arguments are those of `Plan.search`."""
     plan.temporal.clear()
     milliseconds = plan.limits.get("time")
     limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
     if plan.runs() == 0:
         raise ActionError("`limit runs 0` would check nothing: write a number above 0")
-    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs())
-    if RECOVERS in run.instance.ignored:
+    strategy = Unbounded(seed=plan.run.setup.header.seed or 0, runs=plan.runs())
+    if RECOVERS in plan.run.instance.ignored:
         strategy = evolve(strategy, recovery=False)
     with as_action_error():
-        report = check(**open_arguments(plan), limits=limits, strategy=strategy)
+        arguments = open_arguments(plan)
+        report = check(**arguments, goal=goal, limits=limits, strategy=strategy, progress=progress, stop=stop)
     assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
+    return report
+
+
+def explore(run: AnyRun, statement: tree.Explore) -> None:
+    """Search from the current state, with every event that the system has. The run continues from the same state."""
+    if exploration.is_temporal(statement.options):
+        raise ActionError("`eventually` needs an exhaustive search: choose its events, as in `vary deliver, timeout`")
+    plan = exploration.plan_of(run, statement.options, [])
+    report = simulate(plan)
     plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
     exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)
     run.measured.update(time.name for time in report.sampling.times if time.count)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import Any, Final
 
+from checker.model.network import Posting
 from checker.model.state_space import Action, Delivery
 from checker.model.system import ClientCommand
 from checker.runs.moves import LOCAL, Move
@@ -31,6 +32,18 @@ class ServiceCluster(Cluster):
     """A cluster whose system is a `Service`."""
 
     system: Service
+
+    def line_for(self, name: str, kind: str) -> str | None:
+        """Return a client's event as its call, with the values that it would send."""
+        if kind not in self.system.client_events:
+            return super().line_for(name, kind)
+        sends = [send for outcome in self.outcomes(name, self.local_event(kind)) for send in outcome.step.sends]
+        postings = [Posting(name, send.target, send.message) for send in sends]
+        return self.setup.sending_line(kind, name, postings) if postings else None
+
+    def verb_for(self, kind: str, line: str) -> str:
+        """Tell the calls apart, whose lines all begin with `client`."""
+        return kind if kind in self.system.client_events else super().verb_for(kind, line)
 
     def call(self, client: str, operation: str, node: str, *, via: bool, choice: str | None = None) -> None:
         """Let *client* call *operation* at *node*. Without *via*, the node handles it at once, if it can."""

@@ -8,7 +8,7 @@ from typing import Any
 from checker.search.report import Counterexample
 from checker.workloads.service import CALLS
 from scenarios.language import tree
-from scenarios.runner.counterexamples.counterexample import CounterexampleFile
+from scenarios.runner.counterexamples.endless_file import EndlessFile
 from scenarios.runner.exploration import Plan
 
 
@@ -27,7 +27,7 @@ class ServicePlan(Plan):
             one for one in self.run.setup.standard_properties if one.name not in self.run.cluster.ignored
         ]
 
-    def recovery_scenario(self, stuck: Counterexample, where: Mapping[str, Any]) -> CounterexampleFile:
+    def recovery_scenario(self, stuck: Counterexample, where: Mapping[str, Any]) -> EndlessFile:
         """Return the file of a run that does not recover."""
         from scenarios.raft.recovery_scenario import recovery_scenario  # slow to import: the guide of a Raft
 

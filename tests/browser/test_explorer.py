@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from secrets import token_urlsafe
 from typing import TYPE_CHECKING, TypeAlias
 
 import pytest
 
+import scenarios
 from scenarios.explorer.explorer import Explorer
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.server import ExplorerServer
@@ -15,7 +18,7 @@ from scenarios.explorer.tree import RunTree
 from scenarios.session import ScenarioSession
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
-from .serving import figure_8, served
+from .serving import after_a_vote, figure_8, served
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
@@ -44,13 +47,13 @@ def open_page(page: Page, server: ExplorerServer) -> Iterator[Open]:
         page.on(event, listener)
 
     def open_explorer(explorer: Explorer) -> Page:
-        server.explorer = explorer
+        server.explorer, server.token = explorer, token_urlsafe()  # a tab keeps the search's form for each token
         page.goto(server.address)
         page.wait_for_selector("main")
         return page
 
     yield open_explorer
-    page.goto("about:blank")  # an address that differs only behind `#` would not be loaded again
+    page.goto("about:blank")  # or the next `goto` would have the same address, and load nothing
     for event, listener in listeners.items():
         page.remove_listener(event, listener)
     assert messages == []
@@ -81,8 +84,9 @@ def wait_for_run(page: Page, *lines: str) -> None:
     )
 
 
-def test_the_keyboard_is_enough(open_page: Open, tmp_path: Path) -> None:
+def test_the_keyboard_is_enough(open_page: Open, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Three events, back, another branch, and a file that ends in the state on the page."""
+    monkeypatch.chdir(tmp_path)
     page = open_page(new_servers(tmp_path))
 
     press(page, "j Enter j j j j j j j Enter u d s Enter")
@@ -157,8 +161,7 @@ def test_a_search_finds_a_planted_bug_and_its_path(open_page: Open, tmp_path: Pa
     page = open_page(new_servers(tmp_path, "forgets_vote_on_restart"))
     page.set_viewport_size({"width": 800, "height": 900})
     page.keyboard.press("f")
-    page.get_by_label("crashes").fill("1")
-    page.get_by_label("restarts").fill("1")
+    page.get_by_label("seconds").fill("3600")
 
     page.locator("form.search button").press("Enter")
     page.wait_for_selector("text=one_vote_per_term is violated")
@@ -167,9 +170,77 @@ def test_a_search_finds_a_planted_bug_and_its_path(open_page: Open, tmp_path: Pa
     found = run_so_far(page)
     press(page, "u u")
 
-    assert len(found) > 5
+    assert len(found) > 4
     wait_for_run(page, *found[:-2])
     assert page.locator(".status").inner_text() == "✓ all properties of Raft hold"
+
+
+def test_the_form_of_a_search_stays_if_it_finds_nothing_and_keeps_its_values(open_page: Open, tmp_path: Path) -> None:
+    page = open_page(new_servers(tmp_path))
+    page.keyboard.press("f")
+    page.get_by_label("every run within bounds").check()
+    for budget, most in (("seconds", "3600"), ("timeouts", "1"), ("crashes", "0"), ("restarts", "0")):
+        page.get_by_label(budget).fill(most)
+
+    page.locator("form.search button").click()
+
+    assert "within timeouts=1" in page.locator("header > .message").inner_text()
+    assert page.get_by_label("timeouts").input_value() == "1"
+    assert accessibility_faults(page) == []
+    page.reload()
+    page.get_by_title("search from here").click()
+    assert page.get_by_label("timeouts").input_value() == "1"
+
+
+def test_a_reload_during_a_search_shows_the_run_and_can_stop_it(open_page: Open, tmp_path: Path) -> None:
+    explorer = after_a_vote(tmp_path)
+    page = open_page(explorer)
+    explorer.answer({"ask": "search", "node": explorer.selected, "time_s": 3_600})
+
+    try:
+        page.reload()
+        page.get_by_role("button", name="stop").click()
+        page.wait_for_selector("text=the search was stopped")
+    finally:
+        explorer.answer({"ask": "stop"})
+
+    assert run_so_far(page) == ["timeout s1", "deliver RequestVote s1 -> s2 term=1"]
+
+
+def test_a_reload_keeps_the_place(open_page: Open, tmp_path: Path) -> None:
+    page = open_page(new_servers(tmp_path))
+    for title in ("timeout s1", "crash s2", "go back", "crash s3", "timeout s2", "go back"):
+        page.get_by_title(title).click()
+    wait_for_run(page, "timeout s1", "crash s3")
+    page.wait_for_selector(".entry-line.ahead >> text=timeout s2")
+
+    page.reload()
+
+    page.wait_for_selector("main")
+    assert run_so_far(page) == ["timeout s1", "crash s3"]
+
+
+def test_a_new_address_in_the_old_tab_opens_the_new_explorer(open_page: Open, tmp_path: Path) -> None:
+    page = open_page(new_servers(tmp_path))
+
+    open_page(after_a_vote(tmp_path))
+
+    wait_for_run(page, "timeout s1", "deliver RequestVote s1 -> s2 term=1")
+
+
+def test_three_servers_with_disks_fit_on_a_small_screen(open_page: Open, tmp_path: Path) -> None:
+    for name in ("adapter.py", "my_raft.py"):
+        shutil.copy(Path(scenarios.__file__).with_name("templates") / "raft" / f"{name}.template", tmp_path / name)
+    tree = RunTree.of(ScenarioPosition(ScenarioSession.of_system(f"{tmp_path}/adapter.py:raft"), "adapted"))
+    page = open_page(Explorer(tree, tmp_path, tree.follow(0, ["timeout s1", "timeout s3"]).number))
+    page.set_viewport_size({"width": 1280, "height": 800})
+    page.evaluate(DRAWN)
+
+    box = page.locator(".cluster tbody").bounding_box()
+    assert box is not None and box["y"] + box["height"] < 800
+    page.get_by_text("more without a visible effect").first.click()
+    page.get_by_title("crash after write 2 at s1").click()
+    wait_for_run(page, "timeout s1", "timeout s3", "crash after write 2 at s1")
 
 
 def test_a_wrong_line_changes_nothing(open_page: Open, tmp_path: Path) -> None:

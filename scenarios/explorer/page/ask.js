@@ -1,6 +1,7 @@
 /* Asks the server. The token is behind `#` in the address, which the browser never sends by itself. */
 
 const token = location.hash.slice(1);
+addEventListener("hashchange", () => location.reload()); // a new explorer on the same port differs only in its token
 
 /** Ask the server, and return its answer. Throw an Error with its sentence if it refuses. */
 async function ask(question, details = {}) {
@@ -17,4 +18,4 @@ async function ask(question, details = {}) {
   return answer;
 }
 
-export { ask };
+export { ask, token };

@@ -4,7 +4,7 @@ import { html, useState } from "./preact.js";
 import { classNames } from "./cluster.js";
 
 const [QUIET_MESSAGE, QUIET_MESSAGES] = ["message that changes nothing", "messages that change nothing"];
-const MOST_ALIKE = 2; // messages of one type that are shown; the others are folded
+const MOST_ALIKE = 2; // messages of one type, or steps without an effect, that are not folded
 const SIGNS = { duplicate: "×2" };
 
 const FAULTS = ["crash", "isolate", "heal"]; // they stand at the end, where they are expected
@@ -34,19 +34,33 @@ function Message({ message, execute }) {
     : html`<div class="deliver stuck">${name}</div>`;
   return html`<li class="message"><div class="deliveries">${deliveries}</div>
     ${message.faults.map((fault) => html`<button type="button" class="fault" title=${fault.line}
-      aria-label=${fault.line} onClick=${() => execute(fault.line)}>${SIGNS[fault.label] || fault.label}</button>`)}
+      aria-label=${`${SIGNS[fault.label] ?? ""} ${fault.line}`.trim()}
+      onClick=${() => execute(fault.line)}>${SIGNS[fault.label] || fault.label}</button>`)}
   </li>`;
 }
 
-/** Messages behind a button that shows them. */
-function Folded({ label, messages, execute }) {
+/** Choices behind a button that shows them. */
+function Folded({ label, count, children }) {
   const [isOpen, setOpen] = useState(false);
-  if (messages.length === 0) return null;
-  return html`<li class="folded">
-    <button type="button" data-choice aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>
-      ${isOpen ? "▾" : "▸"} ${messages.length} ${label}</button>
-    ${isOpen && html`<ul>
-      ${messages.map((message) => html`<${Message} message=${message} execute=${execute} />`)}</ul>`}</li>`;
+  return count > 0 && html`<button type="button" class="folded" data-choice aria-expanded=${isOpen}
+    onClick=${() => setOpen(!isOpen)}>${isOpen ? "▾" : "▸"} ${count} ${label}</button>${isOpen && children}`;
+}
+
+function FoldedMessages({ label, messages, execute }) {
+  return messages.length > 0 && html`<li><${Folded} label=${label} count=${messages.length}><ul>
+    ${messages.map((message) => html`<${Message} message=${message} execute=${execute} />`)}</ul><//></li>`;
+}
+
+/** The actor's own steps, then its faults. Those that only prepare a later step, as most disk faults do, are folded. */
+function Steps({ steps, execute }) {
+  const button = (choice) => html`<${Step} key=${choice.line} choice=${choice} execute=${execute} />`;
+  const quiet = steps.filter((choice) => choice.is_quiet);
+  const folded = quiet.length > MOST_ALIKE ? quiet : [];
+  const shown = steps.filter((choice) => !folded.includes(choice));
+  return html`<div class="steps">
+    ${[false, true].map((areFaults) => shown.filter(({ label }) => FAULTS.includes(label) === areFaults).map(button))}
+    <${Folded} label="more without a visible effect" count=${folded.length}>
+      ${folded.map((choice) => button({ ...choice, effect: "" }))}<//></div>`;
 }
 
 const isQuiet = (message) => message.deliveries.length > 0 && message.deliveries.every((choice) => choice.is_quiet);
@@ -63,14 +77,13 @@ function Choices({ actor, execute: carryOut, cursor }) {
   }
   const quiet = actor.messages.filter(isQuiet);
   return html`<div class="choices">
-    <div class="steps">${[false, true].map((areFaults) => html`<div class=${areFaults ? "faults" : "own"}>
-      ${actor.steps.filter((choice) => FAULTS.includes(choice.label) === areFaults)
-        .map((choice) => html`<${Step} key=${choice.line} choice=${choice} execute=${execute} />`)}</div>`)}</div>
+    <${Steps} steps=${actor.steps} execute=${execute} />
     ${actor.messages.length > 0 && html`<ul class="messages">
       ${[...groups].map(([type, messages]) => html`
         ${messages.slice(0, MOST_ALIKE).map((message) => html`<${Message} message=${message} execute=${execute} />`)}
-        <${Folded} key=${type} label=${`more ${type}`} messages=${messages.slice(MOST_ALIKE)} execute=${execute} />`)}
-      <${Folded} key="quiet" label=${quiet.length === 1 ? QUIET_MESSAGE : QUIET_MESSAGES}
+        <${FoldedMessages} key=${type} label=${`more ${type}`} messages=${messages.slice(MOST_ALIKE)}
+          execute=${execute} />`)}
+      <${FoldedMessages} key="quiet" label=${quiet.length === 1 ? QUIET_MESSAGE : QUIET_MESSAGES}
         messages=${quiet} execute=${execute} />
     </ul>`}
   </div>`;

@@ -86,10 +86,12 @@ function useRun(first) {
     const { nodes: known, selected } = now.current;
     show(await ask(question, { known: known.length, ...details(known[selected]) }));
   }));
-  const search = async (request) => {
+  /** Show the progress of the search that *begin* starts, and then its result. Return whether it has found a run. */
+  const follow = async (begin) => {
+    let answer = {};
     setProgress("starting ...");
-    const isFound = await attempt(async () => {
-      let answer = await inTurn(() => ask("search", { node: now.current.selected, ...request }));
+    await attempt(async () => {
+      answer = await begin();
       while (answer.result === undefined) {
         setProgress(answer.progress);
         answer = await ask("progress", { known: now.current.nodes.length });
@@ -98,8 +100,10 @@ function useRun(first) {
       setMessage({ text: answer.result, bad: false });
     });
     setProgress(null);
-    return isFound;
+    return answer.is_found;
   };
+  const search = (request) => follow(() => inTurn(() => ask("search", { node: now.current.selected, ...request })));
+  useLayoutEffect(() => { if (first.progress) follow(() => first); }, []); // the page was opened during a search
   const execute = (line) => change("execute", (node) => ({ node: node.number, line }));
   const select = (number) => change("select", () => ({ node: number }));
   const back = () => change("select", (node) => ({ node: node.parent ?? node.number }));
@@ -109,7 +113,7 @@ function useRun(first) {
 function Explorer({ first }) {
   const run = useRun(first);
   const { nodes, view, message, execute, select, back } = run;
-  const [panel, setPanel] = useState(""); // "search", "save", "help" or nothing
+  const [panel, setPanel] = useState(first.progress ? "search" : ""); // "search", "save", "help" or nothing
   const [lineInput, cursor, main] = [useRef(null), useRef(null), useRef(null)];
   const isNarrow = useNarrow(main, view.actors);
   const node = nodes[view.selected];
@@ -117,6 +121,8 @@ function Explorer({ first }) {
   const close = () => setPanel("");
   const drop = () => document.activeElement.dataset.drop && execute(document.activeElement.dataset.drop);
   const search = async (request) => await run.search(request) && close();
+  const showsSearch = panel === "search" || run.progress !== null; // it has the button that stops a search
+  const example = first.example || view.actors.flatMap(({ steps }) => steps).find((one) => !one.is_quiet)?.line;
   useKeys({
     u: back, d: drop, s: () => open("save"), f: () => open("search"), "?": () => open("help"),
     "/": () => lineInput.current.focus(),
@@ -131,13 +137,13 @@ function Explorer({ first }) {
       </div>
       <div class="tools">
         <button type="button" onClick=${back} aria-disabled=${node.parent === null} title="go back (u)">← back</button>
-        <${LineForm} execute=${execute} inputRef=${lineInput} example=${first.example} />
+        <${LineForm} execute=${execute} inputRef=${lineInput} example=${example ?? "settle"} />
         <button type="button" onClick=${() => setPanel(panel === "search" ? "" : "search")}
-          aria-expanded=${panel === "search"} title="search from here (f)">search from here</button>
+          aria-expanded=${showsSearch} title="search from here (f)">search from here</button>
         <button type="button" onClick=${() => open("save")} title="save (s)">save</button>
         <button type="button" onClick=${() => open("help")} title="keys (?)" aria-label="help">?</button>
       </div>
-      ${panel === "search" && html`<${SearchPanel} first=${first} progress=${run.progress} start=${search}
+      ${showsSearch && html`<${SearchPanel} first=${first} progress=${run.progress} start=${search}
         stop=${() => ask("stop")} />`}
       ${message && html`<p class=${`message ${message.bad ? "bad" : ""}`} role="alert">${message.text}
         <button type="button" aria-label="close" onClick=${run.closeMessage}>×</button></p>`}

@@ -1,36 +1,49 @@
 /* The panels of the explorer: a search, the file to save, and the keys. */
 
 import { html, useEffect, useLayoutEffect, useRef, useState } from "./preact.js";
-import { ask } from "./ask.js";
+import { ask, token } from "./ask.js";
 
 /** A field with a long text. */
 const TextField = ({ label, value, hint, change }) => html`<label>${label}
   <input class="wide" value=${value} placeholder=${hint} onInput=${(event) => change(event.target.value)} /></label>`;
 
+const NumberField = ({ label, value, least, change }) => html`<label>${label}
+  <input type="number" min=${least} required value=${value}
+    onInput=${(event) => change(event.target.value && Number(event.target.value))} /></label>`;
+
+/** Return the values of the search's form, and a function that changes some. They outlast the panel and a reload. */
+function useSearchForm(first) {
+  const usual = { isExhaustive: false, bounds: first.budgets, goal: "", commands: "", time_s: first.time_s };
+  const [values, setValues] = useState(() => JSON.parse(sessionStorage.getItem(token)) ?? usual);
+  useLayoutEffect(() => sessionStorage.setItem(token, JSON.stringify(values)), [values]);
+  return [values, (changes) => setValues((before) => ({ ...before, ...changes }))];
+}
+
 function SearchPanel({ first, progress, start, stop }) {
-  const [bounds, setBounds] = useState(first.budgets);
-  const [goal, setGoal] = useState("");
-  const [commands, setCommands] = useState("");
+  const [{ isExhaustive, bounds, goal, commands, time_s }, change] = useSearchForm(first);
   const isRunning = progress !== null;
-  const form = useRef(null);
-  useLayoutEffect(() => form.current.querySelector("input").focus(), []);
+  const button = useRef(null);
+  useLayoutEffect(() => button.current.focus(), []);
   const submit = (event) => {
     event.preventDefault();
-    start({ bounds, goal, commands });
+    if (isRunning) stop();
+    else start({ goal, time_s, ...(isExhaustive && { bounds, commands }) });
   };
-  return html`<form ref=${form} class="search" onSubmit=${submit} aria-label="search from here">
+  const kind = (value, label) => html`<label><input type="radio" name="kind" checked=${isExhaustive === value}
+    onChange=${() => change({ isExhaustive: value })} />${label}</label>`;
+  return html`<form class="search" onSubmit=${submit} aria-label="search from here">
     <fieldset disabled=${isRunning}>
-      <legend>Search every run from here with at most</legend>
-      ${Object.keys(bounds).map((name) => html`<label>${name}
-        <input type="number" min="0" max="20" value=${bounds[name]}
-          onInput=${(event) => setBounds({ ...bounds, [name]: Number(event.target.value) })} /></label>`)}
-      ${first.takes_commands && html`
-        <${TextField} label="commands" value=${commands} hint="c1 credit 5, c2 debit 3" change=${setCommands} />
-        <${TextField} label="until" value=${goal} hint="a property is violated" change=${setGoal} />`}
+      ${kind(false, "random runs with every fault")}${kind(true, "every run within bounds")}
+      <${TextField} label="until" value=${goal} hint="a property is violated" change=${(goal) => change({ goal })} />
+      <${NumberField} label="seconds" least="1" value=${time_s} change=${(time_s) => change({ time_s })} />
+      ${isExhaustive && html`<div class="bounds">
+        ${Object.keys(bounds).map((name) => html`<${NumberField} label=${name} least="0" value=${bounds[name]}
+          change=${(most) => change({ bounds: { ...bounds, [name]: most } })} />`)}
+        ${first.takes_commands && html`<${TextField} label="clients send" value=${commands}
+          hint=${first.example ? "c1 credit 5, c2 debit 3" : "c1 COMMAND, c2 ..."} change=${(commands) => change({ commands })} />`}</div>`}
     </fieldset>
-    ${isRunning ? html`<button type="button" onClick=${stop}>stop</button>
-      <span class="progress" role="status">${progress}</span>`
-      : html`<button type="submit" class="main">search</button>`}
+    <button type="submit" class="main" ref=${button}>${isRunning ? "stop" : "search"}</button>
+    ${isRunning && html`<span class="progress" role="status">${progress}</span>`}
   </form>`;
 }
 
@@ -41,9 +54,6 @@ function Dialog({ title, close, children }) {
     <h2>${title}</h2>${children}
   </dialog>`;
 }
-
-const COMMANDS = { scenario: "raftframe run", py: "pytest", json: "raftframe show" };
-const USES = { scenario: "Run it:", py: "Run it:", json: "Draw it:" };
 
 const focus = (element) => element && element.focus();
 
@@ -70,10 +80,9 @@ function SaveDialog({ first, view, close }) {
     attempt("save", setSaved);
   };
   if (saved) {
-    const kind = name.split(".").pop();
     return html`<${Dialog} title="Saved" close=${close}><p><code>${saved.path}</code></p>
       <p>A run of it ends with <b>${saved.outcome}</b></p>
-      <p>${USES[kind]} <code>${COMMANDS[kind]} ${name}</code></p>
+      <p>In the folder of <code>raftframe explore</code>: <code class="command-line">${saved.command}</code></p>
       <form method="dialog"><button class="main" ref=${focus}>close</button></form></${Dialog}>`;
   }
   return html`<${Dialog} title="Save this run" close=${close}>
@@ -81,6 +90,7 @@ function SaveDialog({ first, view, close }) {
       <label>title <input value=${title} onInput=${(event) => setTitle(event.target.value)} /></label>
       <label>new file
         <input value=${name} onInput=${(event) => setName(event.target.value)} spellcheck=${false} /></label>
+      <p class="hint">End the name in .scenario, in .py for pytest, or in .json for a trace.</p>
       ${file.error ? html`<p class="bad" role="alert">${file.error}</p>`
         : html`<pre tabindex="0">${file.text || "..."}</pre>
           <p>A run of this file ends with <b>${file.outcome || "..."}</b></p>`}

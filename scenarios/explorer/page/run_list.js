@@ -10,7 +10,7 @@ function lineOf(nodes, children, selected, latest) {
   const run = [];
   for (let number = selected; number !== null; number = nodes[number].parent) run.unshift(number);
   for (let next = children[selected]; next.length > 0; next = children[run[run.length - 1]]) {
-    run.push(next.includes(latest[run[run.length - 1]]) ? latest[run[run.length - 1]] : next[0]);
+    run.push(next.includes(latest[run[run.length - 1]]) ? latest[run[run.length - 1]] : next.at(-1));
   }
   return run;
 }

@@ -273,6 +273,10 @@ class Cluster:
         """Return the line that lets a local event happen, or None if no line does it alone."""
         return self.setup.event_line(kind, name)
 
+    def verb_for(self, kind: str, line: str) -> str:
+        """Return the name under which a list of events has the local event *kind*, which *line* lets happen."""
+        return kind if line.startswith(("event ", kind)) and self.setup.references else line.split()[0]
+
     # The scheduler
 
     def next_own_event(self) -> Scheduled | None:

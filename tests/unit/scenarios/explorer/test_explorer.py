@@ -164,6 +164,23 @@ def test_a_search_can_be_stopped_and_nothing_else_asked(tmp_path: Path) -> None:
     assert answer["result"].startswith("nothing found so far: the search was stopped")
 
 
+def test_the_page_opens_during_a_search(tmp_path: Path) -> None:
+    explorer = explore(tmp_path)
+    execute(explorer, "timeout s1")
+    explorer.answer({"ask": "search", "node": 1, "bounds": {"timeouts": 4, "heartbeats": 4, "drops": 4}})
+
+    try:
+        page = explorer.answer({"ask": "open"})
+    finally:
+        explorer.answer({"ask": "stop"})
+        while "result" not in explorer.answer({"ask": "progress"}):
+            pass
+
+    assert (page["selected"], len(page["nodes"]), "progress" in page) == (1, 2, True)
+    assert "stopped" in explorer.answer({"ask": "progress"})["result"], "a second tab gets the result too"
+    assert "progress" not in explorer.answer({"ask": "open"})
+
+
 def test_a_run_is_saved_as_a_new_file_only(tmp_path: Path) -> None:
     explorer = explore(tmp_path)
     node = execute(explorer, "timeout s1", "expect s1 is candidate")["selected"]
@@ -241,8 +258,8 @@ def test_a_search_of_a_system_ends_in_a_file(tmp_path: Path) -> None:
         assert saved["outcome"].startswith("fail: ") and "mutual_exclusion" in saved["outcome"]
 
 
-def test_only_a_violation_is_a_test(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="a test needs a run that violates a property"):
+def test_an_empty_run_is_not_saved(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="nothing has happened yet"):
         explore_lock(tmp_path, "lock_server").answer({"ask": "save", "node": 0, "title": "", "name": "test_a.py"})
 
 

@@ -248,7 +248,8 @@ def test_the_files_of_the_explorer_fail_until_the_fix(call, tmp_path):
             saved = explorer.answer({"ask": "save", "node": node, "title": "", "name": name})
 
         assert call("replay", "found.json")[0] == 1
-        assert saved["outcome"].removeprefix("fail: ") in run_test(Path("test_found.py").resolve())
+        assert saved["outcome"].startswith("fail: invariant one_vote after step 3")
+        assert "one_vote after step 3" in run_test(Path("test_found.py").resolve())
     with in_folder(tmp_path / "fixed", case.fixed, like=tmp_path / "buggy"):
         assert (call("replay", "found.json")[0], run_test(Path("test_found.py").resolve())) == (0, None)
 
