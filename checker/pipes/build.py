@@ -25,6 +25,7 @@ from typing import BinaryIO, Final
 
 from checker.errors import ForcedStop, UsageError
 from checker.model.support.activity import ACTIVITY, CommandPhase
+from checker.model.support.disk_cache import user_cache
 from checker.model.support.inherited import environment_of_tools
 from checker.model.support.machine import lock_file, require_unix
 from checker.model.support.programs import Stopping
@@ -100,8 +101,7 @@ def _is_go_package(folder: Path) -> bool:
 def work_folder(name: str, *key: object) -> Iterator[Path]:
     """Yield the folder of the user's cache that belongs to *key*. Other processes wait for it until the block ends."""
     require_unix("a system of programs")
-    caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
-    folder = caches / "raftframe" / "builds" / f"{name}-{_digest(repr(key).encode())}"
+    folder = user_cache() / "builds" / f"{name}-{_digest(repr(key).encode())}"
     try:
         folder.mkdir(parents=True, exist_ok=True)
         lock = (folder / "lock").open("wb")

@@ -26,7 +26,12 @@ def cache_folders() -> Iterator[Path]:
         yield Path(named)
         return
     yield Path(__file__).parents[2] / "engine" / "native" / "__pycache__"
-    yield Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) / "raftframe"  # noqa: PTH111  # raises never
+    yield user_cache()
+
+
+def user_cache() -> Path:
+    """Return raftframe's folder in the user's cache. Unlike `Path.home`, it also works without a home."""
+    return Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "raftframe").absolute()  # noqa: PTH111
 
 
 def read_cached(path: Path) -> bytes | None:
@@ -54,16 +59,9 @@ def write_cached(folders: Iterable[Path], name: str, content: bytes) -> Path | N
 
 
 def _replace_file(path: Path, content: bytes) -> None:
-    """Write *content* to *path* in one step, since other processes may read the file at any time. Leave nothing behind
-    after an error.
-    """
-    descriptor, name = tempfile.mkstemp(dir=path.parent)
-    draft = Path(name)
-    try:
-        with os.fdopen(descriptor, "wb") as file:  # Windows renames no open file
-            file.write(content)
-        draft.chmod(0o644)
-        draft.replace(path)
-    except BaseException:
-        draft.unlink(missing_ok=True)
-        raise
+    """Write *content* to *path* in one step, since other processes may read the file at any time."""
+    with tempfile.NamedTemporaryFile(dir=path.parent, delete_on_close=False) as file:  # an error deletes it
+        file.write(content)
+        file.close()  # Windows renames no open file
+        Path(file.name).chmod(0o644)
+        Path(file.name).replace(path)

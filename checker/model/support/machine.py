@@ -54,7 +54,7 @@ def physical_bytes() -> int:
         return kibibytes.value << 10 if is_known else ASSUMED_MEMORY
     try:
         return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    except (AttributeError, ValueError, OSError):
+    except AttributeError, ValueError, OSError:
         return ASSUMED_MEMORY
 
 
@@ -104,7 +104,7 @@ def find_container(membership: Path, root: Path, physical: int) -> ContainerMemo
 
 def usable_cores() -> int:
     """Return the number of cores on which this process may run."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return os.process_cpu_count() or 1
 
 
 def peak_resident_bytes() -> int:
@@ -120,7 +120,10 @@ def peak_resident_bytes() -> int:
 
 
 def lock_file(file: IO[bytes]) -> None:
-    """Lock *file* until it is closed. Raise OSError if it is locked already."""
+    """Lock *file* until it is closed. Raise OSError if it is locked already.
+
+    The package `filelock` would not do: its import adds an audit hook, which then runs within every simulated step.
+    """
     if sys.platform == "win32":
         import msvcrt
 
@@ -206,6 +209,6 @@ def _is_own_group(number: int) -> bool:
         import pwd
 
         group, user = grp.getgrgid(number), pwd.getpwuid(os.getuid()).pw_name
-    except (ImportError, KeyError):
+    except ImportError, KeyError:
         return False
     return number == 0 or (group.gr_name == user and set(group.gr_mem) <= {user})
