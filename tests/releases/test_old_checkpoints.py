@@ -13,27 +13,31 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
+from checker.engine.store.checkpoints import FORMAT, CheckpointWriter, StaleCheckpointError
+from checker.errors import UsageError
 from checker.objects.ground.values import FrozenDict
 from checker.objects.memory.paths import contents
 from checker.objects.views.object_view import ObjectView
 from checker.stored.checkpoints import CheckpointUnpickler
 from checker.workloads.maelstrom.protocol import JsonMessage
 from raftframe import Configuration
+from raftframe.release import RELEASE
 
 from .files.upgrade import upgrade
 from .support import FILES
 
 EXAMPLES = FILES / "examples"
 _PROPERTIES = dict.fromkeys(("unused_events", "used_events"), "properties was holds")
+_PREEMPTED = dict.fromkeys(("sockets", "lost_sockets"), "preemptions=1")  # the stored levels lack that fault
 RESTARTS = {
     "3ac34021": {
         **_PROPERTIES,
+        **_PREEMPTED,
         "default_properties": "properties was none",
         "default_network": "network was unordered",
-        "lost_sockets": "lost connections",
         "service": "cas x to a",  # 0.5.0 has called no `cas` on an absent key
     },
-    "01fab0af": _PROPERTIES,
+    "01fab0af": _PROPERTIES | _PREEMPTED,
 }
 
 
@@ -128,6 +132,27 @@ def test_a_checkpoint_resumes_if_the_same_events_can_happen(before, after, bound
     resumed, fresh = search(after, Checkpoint(folder=tmp_path, resume=True)), search(after, None)
 
     assert (resumed.verdict, resumed.states, resumed.not_resumed) == (verdict, fresh.states, ())
+
+
+@pytest.mark.parametrize(
+    ("release", "old", "error"),
+    [
+        ("0.8.0", "add=2", StaleCheckpointError),
+        ("0.8.0", "add=2, preemptions=0", StaleCheckpointError),
+        ("0.8.0", "add=3", UsageError),
+        ("0.8.0", "add=2, preemptions=2", UsageError),
+        (RELEASE, "add=2", UsageError),
+    ],
+)
+def test_the_default_preemption_restarts_the_search_of_an_older_release(release, old, error, tmp_path):
+    latest = {"format": FORMAT, "number": 1, "release": release, "asked": {"bounds": old}}
+    (tmp_path / "latest.json").write_text(json.dumps(latest))
+    writer = CheckpointWriter(Checkpoint(folder=tmp_path, resume=True), {"bounds": "add=2, preemptions=1"})
+
+    with pytest.raises(error, match=f"bounds was {old}") as raised:
+        writer.load()
+
+    assert type(raised.value) is error
 
 
 class Journal:

@@ -35,6 +35,7 @@ from attrs import evolve, field, frozen
 
 from checker.engine.store.stores import HashStore, Links
 from checker.errors import StaleCheckpointError, UsageError
+from checker.model.preemption import PREEMPTIONS
 from checker.model.step_runner import describe_error
 from checker.model.support.machine import lock_file
 from checker.model.support.programs import Stopping
@@ -191,7 +192,10 @@ class CheckpointWriter:
             if _without_zeros(made_for[name]) != _without_zeros(self._description[name])
         }
         told, is_own = "; ".join(differing.values()), (version, release) == (FORMAT, RELEASE)
-        if differing.keys() - (set() if is_own else {"properties", "network"}):
+        defaults = {"properties", "network"}
+        if "bounds" in differing and _adds_default_preemption(made_for["bounds"], self._description["bounds"]):
+            defaults.add("bounds")
+        if differing.keys() - (set() if is_own else defaults):
             raise UsageError(f"{self._place.folder} has the checkpoint of another search: {told}")
         if version not in CONTINUED_FORMATS:
             raise StaleCheckpointError(f"it has format {version}, and the code that compares states has changed since")
@@ -205,6 +209,11 @@ class CheckpointWriter:
 
 def _without_zeros(description: str) -> list[str]:
     return [part for part in description.split(", ") if not re.fullmatch(r"[^=]+=0", part)]
+
+
+def _adds_default_preemption(old: str, new: str) -> bool:
+    """Check whether the *new* bounds differ from the *old* ones only by the preemption that a search has by default."""
+    return sorted(_without_zeros(new)) == sorted({*_without_zeros(old), f"{PREEMPTIONS}=1"} - {"none"})
 
 
 def _latest(folder: Path) -> dict[str, Any] | None:
