@@ -16,6 +16,7 @@ from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
+from checker.model.faults.write_faults import late_write_warning
 from checker.model.late_threads import restarts_for_threads
 from checker.model.properties import AnyProperty, ExactProperties, as_property, properties_for
 from checker.model.state_space import Duplication, GlobalState, StateSpace
@@ -23,7 +24,6 @@ from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import Bounds, System
 from checker.model.system_info import SystemInfo, describe_fault_model, record_for_pytest, system_name
 from checker.model.temporal import Strength, TemporalProperty, split_properties
-from checker.model.write_faults import late_write_warning
 from checker.objects.world.output import OUTPUT
 from checker.runs.replaying import exact_move, repeat_move
 from checker.runs.run import Found, Run

@@ -25,8 +25,8 @@ from hypothesis.errors import Flaky
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from checker.errors import UsageError
-from checker.model.without import budgets_of, left_out
-from checker.model.write_faults import POWER_FAILURE_KINDS, armed_by
+from checker.model.faults.without import budgets_of, left_out
+from checker.model.faults.write_faults import POWER_FAILURE_KINDS, armed_by
 from scenarios.language.project import relative_if_inside
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
@@ -233,7 +233,7 @@ def _file_of(kind: type) -> Path:
     """Return the path of the scenario that a failure of the machine *kind* becomes."""
     try:
         folder = Path(inspect.getfile(kind)).resolve().parent
-    except (TypeError, OSError):  # the class was typed into an interpreter
+    except TypeError, OSError:  # the class was typed into an interpreter
         folder = Path.cwd()
     return folder / f"{re.sub(r'(?<=[a-z0-9])(?=[A-Z])', '_', kind.__name__).lower()}.scenario"
 

@@ -22,7 +22,7 @@ from benchmarks.killers.verify import (
     instance_of,
     own_failure,
 )
-from checker.model.without import FAULTS_AND_DEMANDS
+from checker.model.faults.table import FAULTS_AND_DEMANDS
 from checker.raft.features import PORTABLE_FEATURES
 
 NEEDS: Final = Path(__file__).with_name("needs.txt")

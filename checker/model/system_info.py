@@ -8,12 +8,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from checker.model.abilities import abilities_of
+from checker.model.faults.table import FAULTS, NODES
+from checker.model.faults.without import left_out, not_tried
+from checker.model.faults.write_faults import armed_by
 from checker.model.introspection import frames_from, module_of_frame
 from checker.model.network import FAULT_EVENTS, rules_of
 from checker.model.support.own_code import package_of
 from checker.model.system import System, kinds_by_name
-from checker.model.without import FAULTS, NODES, left_out, not_tried
-from checker.model.write_faults import armed_by
 
 KEEPS_UNSYNCED: Final = "keeps unsynced writes"
 LOSES_UNSYNCED: Final = "loses unsynced writes"

@@ -16,8 +16,8 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.errors import did_you_mean
+from checker.model.faults.write_faults import MARKS_OF_ERROR
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Local, Send, Step
-from checker.model.write_faults import MARKS_OF_ERROR
 from checker.pipes.program import REFUSAL, ProgramError, ProgramRefusalError, failure_text, shorten, with_own_line
 
 VERSION: Final = 2
@@ -47,7 +47,7 @@ def _reused_encoder() -> Callable[[Any], str]:
     try:
         make, default = vars(json.encoder)["c_make_encoder"], json.JSONEncoder().default
         chunks = make(None, default, json.encoder.encode_basestring, None, ":", ",", True, False, True)
-    except (KeyError, TypeError):  # it is private
+    except KeyError, TypeError:  # it is private
         return encode
     return lambda value: "".join(chunks(value, 0))
 
@@ -183,7 +183,7 @@ class Announcement:
             if field is not None and field[-1] == "?" and field not in state:  # the state may lack such a field
                 return field[:-1] not in state or not state[field[:-1]]
             return field is not None and not state[field]
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             raise FormatError(f'an event has "if": {encode(field)}, but the state has no such field') from None
 
 

@@ -33,11 +33,12 @@ from checker.errors import NondeterminismError, StaleCheckpointError, UsageError
 from checker.model.describing.debugging import DEBUGGING, HandlerCall
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.source_lines import LineTracer
+from checker.model.faults.table import FAULTS_AND_DEMANDS, RAFT
+from checker.model.faults.without import read_without, split_settings
+from checker.model.faults.write_faults import FAIL_WRITE, FINISH_WRITE
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
-from checker.model.without import FAULTS_AND_DEMANDS, RAFT, read_without, split_settings
-from checker.model.write_faults import FAIL_WRITE, FINISH_WRITE
 from checker.objects.ground.values import freeze
 from checker.pipes.connection import connection_for
 from checker.pipes.histories import EventHistory, history_of, split_events

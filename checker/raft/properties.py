@@ -15,9 +15,9 @@ from attrs import field, frozen
 from checker.model.describing.description import excerpts
 from checker.model.describing.pickled import show_decoded
 from checker.model.describing.tracebacks import with_details
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.properties import Invariant, Monitor, MonitorMove, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
-from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.view import LEADER, has_majority, view_of
 from raftframe import Configuration, Entry, Log
 from raftframe.ids import Index, Term

@@ -27,8 +27,8 @@ from typing import Any, Final, NamedTuple, Protocol
 from checker.errors import CannotCheckError
 from checker.model.abilities import abilities_of
 from checker.model.environment import Timeout, elapse_kind, elapsed_ms
+from checker.model.faults.write_faults import FINISH_WRITE
 from checker.model.preemption import LOOP_TURN
-from checker.model.write_faults import FINISH_WRITE
 from checker.runs.checks import Checks
 from checker.runs.moves import DELIVER, LOCAL, Move, Packet
 from checker.runs.rules import RunRules

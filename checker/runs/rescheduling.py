@@ -25,9 +25,9 @@ from attrs import Factory, define, evolve
 
 from checker.model.describing.message_text import describe_message
 from checker.model.environment import Timeout, elapsed_ms
+from checker.model.faults.write_faults import faulty_write
 from checker.model.network import segment_kind
 from checker.model.system import Event, Local, State, Step
-from checker.model.write_faults import faulty_write
 from checker.runs.moves import DELIVER, LOCAL, Move, Packet
 from checker.runs.run import MOST_MESSAGES, Run
 

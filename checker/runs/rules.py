@@ -9,12 +9,12 @@ from typing import Any, cast
 from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
+from checker.model.faults.write_faults import armed_by
 from checker.model.live import Stale
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.scripted_events import scripted_kinds
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System, kinds_by_name
-from checker.model.write_faults import armed_by
 from checker.runs import NO_BOUND
 from checker.runs.checks import Histories, PastSteps
 from checker.runs.moves import Move, Packet

@@ -13,8 +13,8 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.model.faults.write_faults import armed_by, arming_kind
 from checker.model.system import Local
-from checker.model.write_faults import armed_by, arming_kind
 from checker.runs.moves import Move
 from checker.runs.rescheduling import Rescheduler, Schedule
 from checker.runs.shrink import LONG, AttemptResult, with_joined_waits

@@ -11,53 +11,26 @@ from typing import Final
 
 from checker.model.abilities import abilities_of
 from checker.model.environment import elapsed_ms
-from checker.model.network import (
-    BUFFER_FULL,
-    DISCONNECTS,
-    DROPS,
-    DUPLICATES,
-    FAULT_EVENTS,
-    PEERS_HEAR_NOTHING,
-    STREAMS_END,
-)
-from checker.model.preemption import HELD_DATA, JOB_THREADS, PREEMPTIONS, holds_thread
-from checker.model.system import kinds_by_name
-from checker.model.without import DEMANDS, FAULTS, budgets_of, fault_of_budget, left_out, line_without
-from checker.model.write_faults import (
+from checker.model.faults.table import DEMANDS, FAULTS, HARSHER_FAULTS, PLAIN_FAULTS
+from checker.model.faults.without import budgets_of, fault_of_budget, left_out, line_without
+from checker.model.faults.write_faults import (
     FAIL_READ,
     FAULT_MARKS,
-    LOSES_FOLDERS,
-    LOSES_WRITES,
     POWER_FAILURE,
     SEARCHED_FAULTS,
-    SYNC_LOST_DATA,
-    TEARS_FILE,
     armed_by,
     arming_kind,
 )
+from checker.model.network import (
+    DROPS,
+    FAULT_EVENTS,
+)
+from checker.model.preemption import HELD_DATA, JOB_THREADS, PREEMPTIONS, holds_thread
+from checker.model.system import kinds_by_name
 from checker.search.counterexample import Counterexample
 from checker.traces.trace import TraceStep
 
-_PLAIN_FAULTS: Final = {
-    "crashes": "a crash",
-    "restarts": "a crash and a restart",
-    "failed_calls": "a call that fails",
-    DROPS: "a lost message",
-    DUPLICATES: "a duplicated message",
-    DISCONNECTS: "a lost connection",
-}
-"""The faults that are only a budget. Every Raft claims to survive these."""
-_HARSHER: Final = dict.fromkeys(("crashes", "restarts"), ("power_failures", "crash_points"))
-"""A system that does not survive the plain fault survives none of these."""
 _NETWORK_BUDGETS: Final = {event: budget for budget, event in FAULT_EVENTS.items()}
-_SIGNS: Final = {
-    **dict.fromkeys((LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE), "power_failures"),  # A Raft's event is `restart`.
-    SYNC_LOST_DATA: "failed_sync_loses_data",
-    STREAMS_END: "stream_ends",
-    PEERS_HEAR_NOTHING: "silent_peers",
-    BUFFER_FULL: "backpressure",
-}
-"""The faults that no event names, by the choice or the mark that shows them."""
 
 
 def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
@@ -85,13 +58,13 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     if found.too_short_ms:
         seconds = f"{found.too_short_ms / 1000:g}"
         yield f"needs a message or a pause of more than {seconds} s; if none takes so long: max_delay_s={seconds}"
-    texts = {name: row.text for name, row in FAULTS.items()} | ({} if trace.logs else _PLAIN_FAULTS)
+    rows = FAULTS if trace.logs else {**FAULTS, **PLAIN_FAULTS}
     spendable = {*budgets.values()} - budgets_of(left_out(system))
     verb = "has" if found.is_cut_short or found.is_over_budget or found.is_unshrunk else "needs"
-    faults = dict.fromkeys(name for name in names if name in texts)
+    faults = dict.fromkeys(name for name in names if name in rows)
     for name in faults:
-        harsher = [fault for fault in _HARSHER.get(name, ()) if budgets_of([fault]) <= spendable]
-        yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name, *harsher)}"
+        harsher = [fault for fault in HARSHER_FAULTS.get(name, ()) if budgets_of([fault]) <= spendable]
+        yield f"{verb} {rows[name].text}; if you need not survive that: {line_without(system, name, *harsher)}"
     for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults))):
         yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
 
@@ -142,6 +115,6 @@ def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]
 def _outcomes_of(step: TraceStep) -> Iterator[str]:
     """Yield the faults that only the choice or the marks of *step* show."""
     kind, _, choice = step.name.partition(" (")
-    yield from (name for sign, name in _SIGNS.items() if sign in choice or sign in step.marks)
+    yield from (name for name, row in FAULTS.items() for sign in row.signs if sign in choice or sign in step.marks)
     if kind in ("restart", POWER_FAILURE) and not FAULT_MARKS.isdisjoint(step.marks):
         yield "faults_in_restarts"

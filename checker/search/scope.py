@@ -19,17 +19,17 @@ from checker.model.abilities import abilities_of, innermost_system
 from checker.model.describing.premises import PREMISES
 from checker.model.describing.spelling import asked_in, corrections, python_modules
 from checker.model.describing.statements import function_source
+from checker.model.faults.socket_faults import REPAIR_NETWORK
+from checker.model.faults.without import fault_of_budget
 from checker.model.introspection import module_of_frame
 from checker.model.network import FAULT_EVENTS
 from checker.model.real_types import functions_behind
-from checker.model.socket_faults import REPAIR_NETWORK
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.support.own_code import origin_of, package_of
 from checker.model.system import EventKind, Feature, System
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
 from checker.model.temporal import conditions_of
-from checker.model.without import fault_of_budget
 from checker.search import wording
 from checker.search.evidence import allowed_kinds
 from checker.search.facts import Gap, GapKind, Missed, Why

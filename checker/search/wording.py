@@ -13,10 +13,11 @@ from typing import Final, NamedTuple
 from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
+from checker.model.faults.table import MEDIA_FAULTS
+from checker.model.faults.write_faults import REPEAT_START, armed_by
 from checker.model.support.advice import phrase
 from checker.model.support.grouping import grouped
 from checker.model.system_info import NOT_POSSIBLE
-from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -546,7 +547,7 @@ def _title(missed: Missed) -> str:
 
 def _brief_title(missed: Missed) -> str:
     """Return the name of *missed* in the line `not checked`. The events of one disk fault share a name."""
-    if missed.budget in MEDIA_BUDGETS:
+    if missed.budget in MEDIA_FAULTS:
         return "media faults"
     if missed.budget in ("faults_in_starts", "late_writes") and missed.name != REPEAT_START.name:
         return missed.budget  # A Go node has an event for each write.

@@ -7,10 +7,10 @@ from random import Random
 
 from checker.history import PossibleOrders
 from checker.model.abilities import abilities_of
+from checker.model.faults.socket_faults import REPAIR_NETWORK
+from checker.model.faults.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.model.preemption import PREEMPT
-from checker.model.socket_faults import REPAIR_NETWORK
 from checker.model.system import EventKind, State, Step, System
-from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.world.network.calls import DEADLINE
 from checker.runs.rules import RunGuide, RunRules

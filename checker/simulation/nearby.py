@@ -35,6 +35,7 @@ from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import is_environment
+from checker.model.faults.table import NODE_FAULT_BUDGETS
 from checker.model.forward import FORWARD
 from checker.model.live import TimeIsUp
 from checker.model.preemption import HELD, holds_thread
@@ -43,7 +44,6 @@ from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, St
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import Bounds, Event, Local, kinds_by_name
 from checker.model.system_info import crash_effects_of
-from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.ground.redirects import original
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.moves import LOCAL, Move
@@ -88,19 +88,7 @@ DETOUR_RATES: Final = (0.0, 0.0, 0.1, 0.3)  # one for each run: the chance to de
 HEARTBEAT: Final = "heartbeat"  # it is no fault, so it may happen although the counterexample has none
 _TIMER_NAME: Final = re.compile(r"tick(?!et)|timer|timeout|heartbeat|retry")
 _NETWORK_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES, DISCONNECT: DISCONNECTS}
-_NODE_FAULTS: Final = DAMAGE_BUDGETS.union(
-    (
-        "crashes",
-        "restarts",
-        "power_failures",
-        "time_jumps",
-        "wipes",
-        "failed_writes",
-        "tears",
-        "late_writes",
-        "graceful_stops",
-    )
-)
+_NODE_FAULTS: Final = NODE_FAULT_BUDGETS | {"time_jumps"}
 
 T = TypeVar("T")
 _Strategy: TypeAlias = Callable[[Run], object]  # it chooses the moves of one run

@@ -15,8 +15,8 @@ from typing import Final, NamedTuple, TypeAlias
 from attrs import evolve
 
 from checker.model.environment import seed_kind
-from checker.model.socket_faults import REPAIR_NETWORK
-from checker.model.write_faults import REPAIR_DISK
+from checker.model.faults.socket_faults import REPAIR_NETWORK
+from checker.model.faults.write_faults import REPAIR_DISK
 from checker.runs.run import Run
 from checker.runs.run_random import RunRandom
 from checker.simulation.guide import Inconclusive, Stuck

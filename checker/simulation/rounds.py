@@ -11,10 +11,10 @@ from attrs import evolve
 from checker.engine.watchdog import Limits, Watchdog
 from checker.model.abilities import abilities_of
 from checker.model.determinism.second_process import RecordedStep
+from checker.model.faults.table import Draw, budgets_drawn
 from checker.model.state_space import DROPS
 from checker.model.support.machine import peak_resident_bytes
 from checker.model.system import Bounds
-from checker.model.write_faults import SWARM_BUDGETS
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.simulation import NO_BOUND
@@ -40,7 +40,7 @@ class Rounds:
         names = (name for name in space.budgets if name != DROPS or space.network == "fifo")
         self.bounds = {name: space.bounds.of(name) for name in names if space.bounds.of(name)}
         has_bounds = all(count < NO_BOUND for count in self.bounds.values())
-        is_sampled = self.bounds.keys() & {*guide.sampled_only, *SWARM_BUDGETS}
+        is_sampled = self.bounds.keys() & {*guide.sampled_only, *budgets_drawn(Draw.AT_START)}
         is_timed = abilities_of(space.system)._max_delay_ms
         self._can_end = guide.has_exhaustive_part and has_bounds and not (is_sampled or is_timed)
         self.report: Report | None = None

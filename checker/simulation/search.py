@@ -17,18 +17,18 @@ from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
+from checker.model.faults import table
+from checker.model.faults.without import budgets_of, left_out
+from checker.model.faults.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP
 from checker.model.live import TimeIsUp
 from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
-from checker.model.socket_faults import FOLLOWED_BUDGETS
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.machine import peak_resident_bytes, usable_cores
 from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
-from checker.model.without import budgets_of, left_out
-from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
 from checker.objects.world.boundary import SUBMIT_GAP
 from checker.objects.world.filesystem.listings import ORDER_GAP
@@ -75,12 +75,12 @@ def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_t
         raise UsageError("a temporal property needs an exhaustive search: give bounds, and leave Unbounded out")
     validate_system(system)
     expect("bounds", bounds or Bounds(), Bounds)
-    own = (kind.budget for kind in system.local_kinds if kind.budget is not None and kind not in MEDIA_FAULTS)
+    own = (kind.budget for kind in system.local_kinds if kind.budget is not None and kind not in table.MEDIA_KINDS)
     unwanted = CLOCK_BUDGETS | budgets_of(left_out(system))
     names = (name for name in (*own, *FAULTS.get(network, ())) if name not in unwanted)
     free, given = dict.fromkeys(names, NO_BOUND), (bounds or Bounds()).budgets
-    for name, plainer in FOLLOWED_BUDGETS.items():
-        if not given.get(plainer, free.get(plainer)):
+    for name, row in table.FAULTS.items():
+        if row.follows and not given.get(row.follows, free.get(row.follows)):
             free.pop(name, None)
     return Bounds({**free, **given})
 

@@ -15,14 +15,15 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.abilities import abilities_of
 from checker.model.environment import DRAWS_AT_START, elapse_kind
+from checker.model.faults.searched_events import is_searched
+from checker.model.faults.socket_faults import SOCKET_BUDGETS, SOCKET_EVENTS
+from checker.model.faults.table import Draw, budgets_drawn
+from checker.model.faults.without import fault_of_budget, left_out
+from checker.model.faults.write_faults import CRASH, FAIL, REPAIR_DISK
 from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END, has_answers, segment_kind
 from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
-from checker.model.searched_events import is_searched
-from checker.model.socket_faults import SOCKET_BUDGETS, SOCKET_EVENTS
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
-from checker.model.without import fault_of_budget, left_out
-from checker.model.write_faults import CRASH, FAIL, REPAIR_DISK
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.packets import Segment
 from checker.runs.moves import LOCAL
@@ -69,7 +70,7 @@ ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
 EARLIER_LIFE_FACTOR: Final = 0.5  # of `old_rate`, for the messages from before a restart
 HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
-PROCESS_FAULT_RATE: Final = 1 / 3  # a run has short reads, graceful stops, a fault of sockets, or no resets in crashes
+PROCESS_FAULT_RATE: Final = 1 / 3  # a run has a fault with `Draw.IN_FEW_RUNS`, or no resets in crashes
 SOCKET_FAULT_RATES: Final = (0.2, 0.7)  # in a run with a fault of sockets, a phase or request announces it at a node
 FAULTY_STOP_RATE: Final = 0.75  # in a run with graceful stops, the phases end with a disk fault in one
 RESET_RATE: Final = 0.5  # on TCP, a message that would arrive twice breaks its connection
@@ -114,7 +115,7 @@ class RandomStrategy:
         if self._left_out:
             self.budgets["tears"] = [kind for kind in self.budgets["tears"] if kind.name not in self._left_out]
         self.names = [name for name, kinds in self.budgets.items() if run.may_spend(kinds[0].budget if kinds else name)]
-        for name in SHORT_READ.budget, SIGTERM.budget, *SOCKET_BUDGETS:
+        for name in budgets_drawn(Draw.IN_FEW_RUNS):
             if name in self.names and not self.chance(PROCESS_FAULT_RATE):
                 self.names.remove(name)
         # Only nodes with streams have that event.

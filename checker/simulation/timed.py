@@ -13,7 +13,7 @@ from collections.abc import Collection, Hashable, Sequence
 from functools import partial
 from typing import Final
 
-from checker.model.without import left_out
+from checker.model.faults.without import left_out
 from checker.objects.runtimes.base import LOOP_TURN
 from checker.runs.clock import Condition, NodeTimers, VirtualClock
 from checker.runs.run import Packet, Run

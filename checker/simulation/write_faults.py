@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from checker.model.abilities import abilities_of, innermost_system
-from checker.model.searched_events import is_searched
-from checker.model.without import left_out
-from checker.model.write_faults import (
+from checker.model.faults.searched_events import is_searched
+from checker.model.faults.without import left_out
+from checker.model.faults.write_faults import (
     CRASH,
     DISK_MODES,
     FAIL,
@@ -25,7 +25,7 @@ from checker.simulation.hints import Hints
 DISTANCES: Final = (1, 1, 1, 2, 2, 2, 3, 3, 4, 6)
 """The pending writes until a fault. Few updates take more than three."""
 LONGEST_DISTANCE: Final = 64  # with `late_writes`
-SWARM_RATE: Final = 1 / 3  # a run has one of the `SWARM_BUDGETS`
+SWARM_RATE: Final = 1 / 3  # a run has a fault with `Draw.AT_START`
 LATE_RATE: Final = 0.5  # with `late_writes`, a fault is aimed at any write of the longest step
 
 

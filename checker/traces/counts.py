@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from attrs import evolve
 
 from checker.model.environment import elapse_kind, elapsed_ms, is_environment
-from checker.model.write_faults import armed_by
+from checker.model.faults.write_faults import armed_by
 from checker.traces.matching import DELIVER, DUPLICATE, EVENT, SavedStep
 
 LONGEST_LOOP: Final = 8  # steps

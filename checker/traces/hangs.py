@@ -15,7 +15,7 @@ from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
-from checker.model.socket_faults import GAVE_UP
+from checker.model.faults.socket_faults import GAVE_UP
 from checker.model.support.grouping import grouped
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.quotes import STARTS, is_hang, key_steps

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 from checker.model.describing.description import differences
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
 from checker.model.environment import is_environment
-from checker.model.write_faults import FAULT_MARKS, WRITE_FAILED
+from checker.model.faults.write_faults import FAULT_MARKS, WRITE_FAILED
 from checker.traces.departures import without_rules
 from checker.traces.lines import messages_of
 from checker.traces.log_changes import LogChange

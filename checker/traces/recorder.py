@@ -16,6 +16,7 @@ from checker.model.describing.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.describing.message_text import describe_message
 from checker.model.describing.pickled import describe_binary
 from checker.model.describing.source_lines import LazySource, LazyWaits, LineTracer, StepSource
+from checker.model.faults.write_faults import FAIL_WRITE, WRITE_FAILED
 from checker.model.forward import FORWARD
 from checker.model.network import Traffic, segment_kind
 from checker.model.preemption import CRASH_RULES
@@ -32,7 +33,6 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import NO_HANDLER_ERROR, marks_of_errors
 from checker.model.system import ActorId, Event, Message, State, Step, System
-from checker.model.write_faults import FAIL_WRITE, WRITE_FAILED
 from checker.traces.departures import (
     departure_of,
     has_departures,

@@ -27,6 +27,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.channels import place_of
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.faults.without import event_hint
 from checker.model.late_threads import request_if_named
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
@@ -44,7 +45,6 @@ from checker.model.state_space import (
     Transition,
 )
 from checker.model.system import ActorId, Message, System
-from checker.model.without import event_hint
 from checker.traces.lines import event_line, message_line, one_line
 from checker.traces.matching import (
     DELIVER,

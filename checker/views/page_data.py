@@ -49,7 +49,7 @@ from typing import Final
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.pickled import describe_pickled
 from checker.model.describing.tracebacks import details_of
-from checker.model.write_faults import FAULT_MARKS
+from checker.model.faults.write_faults import FAULT_MARKS
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange

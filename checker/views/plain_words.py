@@ -19,8 +19,8 @@ from attrs import evolve
 
 from checker.model.describing.description import MAX_TEXT, ValueText, excerpts
 from checker.model.environment import elapsed_ms, is_environment
-from checker.model.network import SIGTERM
-from checker.model.write_faults import (
+from checker.model.faults.table import EVENT_WORDS
+from checker.model.faults.write_faults import (
     CRASH,
     CRASHED_IN_WRITE,
     FAIL,
@@ -30,6 +30,7 @@ from checker.model.write_faults import (
     armed_by,
     faulty_write,
 )
+from checker.model.network import SIGTERM
 from checker.traces.lines import event_line, one_line
 from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep
 
@@ -43,20 +44,8 @@ _EVENTS: Final = {
     "timer": "a timer fires at {}",
     "time_jump": "the clock of {} jumps ahead",
     "fail_call": "an RPC fails at {}",
-    "next connect times out": "the next connect of {} will time out (ETIMEDOUT)",
-    "next connect finds no route": "the next connect of {} will find no route to its host (EHOSTUNREACH)",
-    "next send times out": "the next connection on which {} sends will time out (ETIMEDOUT)",
-    "next send finds no route": "the next connection on which {} sends will lose its route (EHOSTUNREACH)",
-    "next datagram is refused": "the next datagram from a connected socket of {} will be refused (ECONNREFUSED)",
-    "keep closed ports": "from now on, {} keeps the port of a closed connection for a minute (TIME_WAIT)",
     "repair network": "the sockets of {} work again",
-    "tear writes": "from now on, a power failure can tear the writes of {}",
-    "shorten failed writes": "from now on, a failed write of {} can store a part",
-    "shuffle listings": "from now on, {} lists folders in any order",
-    "repeat first start": "{} starts for the first time",
-    "wipe disk": "{} loses its disk, and restarts",
-    "flip byte": "a bit flips on the disk of {}",
-    "flip log byte": "a bit flips in a log of {}",
+    **EVENT_WORDS,
 }
 _SEGMENTS: Final = {
     "accept": "connection accepted",

@@ -30,9 +30,9 @@ from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
+from checker.model.faults.write_faults import NOT_ON_EXT4
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.grouping import grouped
-from checker.model.write_faults import NOT_ON_EXT4
 from checker.stored.traces import is_generated_title
 from checker.traces.departures import without_rules
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line

@@ -14,9 +14,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from checker.model.socket_faults import GAVE_UP
+from checker.model.faults.socket_faults import GAVE_UP
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, REPAIR_DISK, WRITE_FAILED, armed_by
 from checker.model.system import ActorId, Disconnected
-from checker.model.write_faults import CRASHED_IN_WRITE, REPAIR_DISK, WRITE_FAILED, armed_by
 from checker.objects.steps.waiters import stack_with
 from checker.runs.moves import DROP, Move
 from checker.runs.run import Run

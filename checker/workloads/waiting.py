@@ -29,7 +29,7 @@ from typing import Final
 
 from checker.model.abilities import abilities_of
 from checker.model.environment import elapse_kind
-from checker.model.without import left_out
+from checker.model.faults.without import left_out
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run

@@ -103,7 +103,7 @@ def _reports_folder(named: Path | None, solution: Path) -> Path:
 def _validate(folder: Path, fields: Path | None, without: tuple[str, ...], *, trial: bool) -> None:
     """Raise UsageError if *without* has an unknown name, or if the solution fails the *trial* run without faults."""
     from checker import AdapterError, lab_adapter
-    from checker.model.without import require_known
+    from checker.model.faults.without import require_known
     from checker.raft.adapter.trial import TrialError
     from checker.raft.lab import build_solution, describe_structs
 

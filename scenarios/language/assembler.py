@@ -22,8 +22,8 @@ from typing import cast
 from attrs import evolve, field, frozen
 
 from checker.model.environment import is_environment
-from checker.model.without import event_hint
-from checker.model.write_faults import REPEAT_START, armed_by
+from checker.model.faults.without import event_hint
+from checker.model.faults.write_faults import REPEAT_START, armed_by
 from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest

@@ -19,8 +19,8 @@ from attrs import evolve, frozen
 from lark import Token, Tree
 
 from checker.model.environment import is_environment
-from checker.model.without import event_hint
-from checker.model.write_faults import armed_by
+from checker.model.faults.without import event_hint
+from checker.model.faults.write_faults import armed_by
 from scenarios.language.bounds import Diagnostics
 from scenarios.language.diagnostics import Diagnostic, Severity, Suggestion, Via, did_you_mean, suggest, suggestion_of
 from scenarios.language.hints import suggest_word

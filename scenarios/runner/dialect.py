@@ -16,10 +16,10 @@ from attrs import evolve, frozen
 
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import assignments
+from checker.model.faults.write_faults import FINISH_WRITE
 from checker.model.properties import Property, as_property
 from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
-from checker.model.write_faults import FINISH_WRITE
 from checker.traces.recording import describe_state
 from scenarios.language import tree
 from scenarios.language.loaded import Header

@@ -13,10 +13,10 @@ from attrs import evolve
 
 from checker.model.describing.debugging import DEBUGGING, without_breakpoints
 from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.model.faults.write_faults import LATE_WRITE
 from checker.model.late_threads import restarts_for_threads
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.programs import programs_of
-from checker.model.write_faults import LATE_WRITE
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.trace import Trace

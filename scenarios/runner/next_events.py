@@ -12,10 +12,11 @@ from typing import TypeAlias
 
 from attrs import evolve, frozen
 
+from checker.model.faults.table import MEDIA_KINDS
+from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.state_space import FAULTS
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Event, Step
-from checker.model.write_faults import MEDIA_FAULTS, POWER_FAILURE
 from checker.traces.departures import result_of
 from checker.traces.lines import contrast
 from checker.traces.recording import DescribedState
@@ -103,9 +104,7 @@ def next_events(cluster: Cluster, *, with_effects: bool = True, skipped: Collect
 
 def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf, skipped: Collection[str]) -> Iterator[NextEvent]:
     """Yield the local events of *name*, then `flush` or `resume`, then its crash or restart."""
-    kinds = [
-        kind.name for kind in cluster.setup.kinds.values() if kind.name not in skipped and kind not in MEDIA_FAULTS
-    ]
+    kinds = [kind.name for kind in cluster.setup.kinds.values() if kind.name not in skipped and kind not in MEDIA_KINDS]
     written = cluster.setup.name_in_line(name)
     if name in cluster.pauses.paused:
         yield NextEvent("resume", name, f"resume {written}")

@@ -19,6 +19,8 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
+from checker.model.faults.without import WITHOUT, left_out, require_known, split_settings, without_setting
+from checker.model.faults.write_faults import SLOW_DISK
 from checker.model.late_threads import request_if_named
 from checker.model.live import DEADLINE_SUFFIX
 from checker.model.preemption import JOB_THREADS
@@ -28,8 +30,6 @@ from checker.model.support.advice import phrase
 from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
-from checker.model.without import WITHOUT, left_out, require_known, split_settings, without_setting
-from checker.model.write_faults import SLOW_DISK
 from scenarios.dialects import STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text

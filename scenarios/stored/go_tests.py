@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from checker.model.without import FAULTS_AND_DEMANDS, WITHOUT
+from checker.model.faults.table import FAULTS_AND_DEMANDS
+from checker.model.faults.without import WITHOUT
 
 _NO_FEATURES: Final = {*FAULTS_AND_DEMANDS, "guarded_commands", "forward_only", "ticks"}  # Every test has them.
 

@@ -10,13 +10,14 @@ from functools import partial
 from attrs import evolve
 
 from checker import Deliver, Disconnected, Local
+from checker.model.faults.table import MEDIA_FAULTS, Draw, budgets_drawn
 from checker.model.live import SteppedNodes
-from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.memory.paths import contents
 from checker.objects.world.network.packets import Segment
 
 RARE = ("restart", "power_failure", "time_jump")
+DAMAGE_BUDGETS = {*MEDIA_FAULTS, *budgets_drawn(Draw.AT_START)}
 OTHER_FAULTS = {"tears", "failed_writes", "repairs", "short_reads", "preemptions", *DAMAGE_BUDGETS}
 """The budgets that these short runs do not spend. Their dozens of events would crowd out those of the program."""
 

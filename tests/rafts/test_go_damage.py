@@ -7,8 +7,8 @@ from itertools import permutations
 import pytest
 
 from checker import Bounds, PipeSystem, Unbounded, build_program, check
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, NOT_ON_EXT4, WRITE_FAILED
 from checker.model.system import ClientCommand
-from checker.model.write_faults import CRASHED_IN_WRITE, NOT_ON_EXT4, WRITE_FAILED
 from checker.workloads import Service
 from tests.rafts.tools import PROBE, last, steps
 

@@ -13,9 +13,9 @@ import pytest
 from checker import Bounds, PipeSystem, Unbounded, build_program, check
 from checker.errors import UsageError
 from checker.model.determinism.second_process import SWITCH
+from checker.model.faults.write_faults import CRASH, CRASHED_IN_WRITE, arming_kind
 from checker.model.system import Deliver, Local
 from checker.model.system_info import describe_crashes, describe_fault_model
-from checker.model.write_faults import CRASH, CRASHED_IN_WRITE, arming_kind
 from checker.objects.ground.values import freeze
 from tests.rafts.world import shop
 

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator
 
-from checker.model.without import DEMANDS, FAULTS
+from checker.model.faults.table import DEMANDS, FAULTS
 from checker.raft.adapter.rules import RULES
 from checker.raft.deadlines import METRICS
 from checker.raft.habits import HABITS

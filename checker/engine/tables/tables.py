@@ -62,11 +62,11 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import USER_ERRORS, ProgramInterrupt, StaleCheckpointError, UsageError
 from checker.model.abilities import abilities_of
 from checker.model.determinism.copies import copy_of
+from checker.model.faults.searched_events import is_searched_at, searched_event
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.network import resets_channels
 from checker.model.preemption import HiddenView, is_interrupted
 from checker.model.sample import Sample
-from checker.model.searched_events import is_searched_at, searched_event
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,

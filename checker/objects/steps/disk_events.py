@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from checker.model.system import EventKind
-from checker.model.write_faults import (
+from checker.model.faults.table import MEDIA_KINDS
+from checker.model.faults.write_faults import (
     CRASH,
     DISK_MODES,
     FAIL,
-    MEDIA_FAULTS,
     POWER_FAILURE,
     REPAIR_DISK,
     REPEAT_START,
     SEARCHED_FAULTS,
 )
+from checker.model.system import EventKind
 
 
 def damage_kinds(without: Collection[str], events: Collection[str]) -> list[EventKind]:
     """Return the events that damage a disk."""
-    kinds = [*(kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget not in without), *MEDIA_FAULTS]
+    kinds = [*(kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget not in without), *MEDIA_KINDS]
     return [kind for kind in kinds if kind.name not in events and kind.budget not in events]
 
 

@@ -29,9 +29,9 @@ from attrs import evolve
 
 from checker.errors import USER_ERRORS, CheckerError
 from checker.model.caveats import Remedy, untried
+from checker.model.faults.write_faults import MESSAGES_ARRIVE, faulty_write
 from checker.model.network import PEERS_HEAR_NOTHING, SIGTERM, STREAMS_END, is_acceptance, segment_kind
 from checker.model.system import FinalSend, Send
-from checker.model.write_faults import MESSAGES_ARRIVE, faulty_write
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import StepAborted
 from checker.objects.world.network.packets import Segment

@@ -1,4 +1,4 @@
-"""Fires an armed fault at a write of the running node. `checker/model/write_faults.py` has the events that arm one.
+"""Fires an armed fault at a write of the running node. `checker/model/faults/write_faults.py` has its events.
 
 A crash point follows each creation, truncation, write, rename, removal and sync of a file, and each SQLite commit.
 A crash there is that of the process, or a power failure. Writes, renames and syncs can fail.
@@ -15,7 +15,7 @@ from typing import Final
 
 from checker.model.caveats import Remedy, untried
 from checker.model.describing.source_lines import note_disk_fault
-from checker.model.write_faults import (
+from checker.model.faults.write_faults import (
     CRASH,
     FAIL,
     FAIL_READ,

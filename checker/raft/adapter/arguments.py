@@ -14,9 +14,9 @@ from attrs import evolve, field, frozen
 from checker.errors import did_you_mean
 from checker.model.describing.description import show
 from checker.model.environment import milliseconds_of
+from checker.model.faults.table import FAULTS_AND_DEMANDS
 from checker.model.state_space import NETWORKS
 from checker.model.support.advice import phrase
-from checker.model.without import FAULTS_AND_DEMANDS
 from checker.raft.adapter.errors import AdapterError
 from checker.raft.adapter.ordinary import takes_result
 from checker.raft.adapter.programs import Conventions, RaftProgram

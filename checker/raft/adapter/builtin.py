@@ -6,8 +6,8 @@ from collections.abc import Collection, Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any, Final
 
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
-from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter

@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import Final
 
 from checker.errors import did_you_mean
-from checker.model import write_faults
+from checker.model.faults import write_faults
 from checker.model.support.advice import phrase, with_feature
 from checker.model.system import EventKind, Feature, System, kinds_by_name
 from checker.raft.adapter.errors import AdapterError

@@ -6,9 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
 from checker.model.abilities import abilities_of
-from checker.model.system import EventKind, System, kinds_by_name
-from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
-from checker.model.write_faults import (
+from checker.model.faults.write_faults import (
     CRASH,
     FAIL,
     FAIL_WRITE,
@@ -17,6 +15,8 @@ from checker.model.write_faults import (
     REPAIR_DISK,
     SEARCHED_FAULTS,
 )
+from checker.model.system import EventKind, System, kinds_by_name
+from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
 
 APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
 MISDIRECTED: Final = "misdirected"

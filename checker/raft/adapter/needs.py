@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from checker.model.faults.table import DEMANDS, FAULTS
+from checker.model.faults.without import not_tried
+from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.system import System
 from checker.model.system_info import KEEPS_UNSYNCED, crash_effects_of
-from checker.model.without import DEMANDS, FAULTS, not_tried
-from checker.model.write_faults import POWER_FAILURE
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.clock import find_clock_event
 from checker.raft.adapter.events import find_events

@@ -13,11 +13,11 @@ from typing import Any, Final, NamedTuple
 
 from attrs import evolve, frozen
 
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.model.preemption import holds_thread
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
-from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.raft import properties as shared
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.reading.reader import Reader

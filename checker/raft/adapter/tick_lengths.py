@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
-from checker.model.without import left_out
+from checker.model.faults.without import left_out
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.facts import probing

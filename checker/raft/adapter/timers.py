@@ -13,11 +13,11 @@ from typing import Any, Final, NamedTuple
 from attrs import evolve
 
 from checker.model.abilities import abilities_of
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
-from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.objects.ground.choices import LEFT_OUT_GAP
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.timed_event import MOST_IN_A_ROW, SILENT_TIMER, PreemptibleTimer, TimedEvent, TimerRow

@@ -12,10 +12,10 @@ from typing import Any, Final
 from attrs import evolve
 
 from checker.model.abilities import abilities_of
+from checker.model.faults.without import left_out
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, Local, State, Step
-from checker.model.without import left_out
 from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names

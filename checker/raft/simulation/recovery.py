@@ -34,10 +34,11 @@ from typing import Final, NamedTuple
 from attrs import evolve
 
 from checker.model.abilities import abilities_of
+from checker.model.faults.table import STRICT_RECOVERY
+from checker.model.faults.without import left_out
 from checker.model.lanes import set_urgent
 from checker.model.network import segment_kind
 from checker.model.system import Deliver, Local
-from checker.model.without import STRICT_RECOVERY, left_out
 from checker.raft.features import CHANGES, ELAPSE, PARTIAL_EVENTS
 from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.hints import RaftHints

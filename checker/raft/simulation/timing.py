@@ -18,9 +18,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
+from checker.model.faults.without import left_out, line_without
 from checker.model.lanes import set_urgent
 from checker.model.system import Deliver, Event, State, Step
-from checker.model.without import left_out, line_without
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.tick_lengths import election_ticks

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Final
 
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
-from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.properties import (
     fails_own_vote,
     follows_winner,

@@ -23,13 +23,13 @@ from checker.explore import (
     needs_sampling,
 )
 from checker.model.describing.description import assignments
+from checker.model.faults.without import budgets_of, event_hint, require_known
 from checker.model.late_threads import request_if_named
 from checker.model.preemption import PREEMPTIONS
 from checker.model.properties import ExactProperties, Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.model.temporal import AlwaysEventually, Eventually
-from checker.model.without import budgets_of, event_hint, require_known
 from checker.runs import NO_BOUND, RECOVERS
 from checker.search.facts import GapKind
 from checker.search.strategy import RandomWalks, Strategy

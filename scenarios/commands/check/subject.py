@@ -17,11 +17,11 @@ from attrs import evolve, field, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.model.faults.table import FAULTS_AND_DEMANDS
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import System
 from checker.model.temporal import TemporalProperty
-from checker.model.without import FAULTS_AND_DEMANDS
 from checker.search.facts import Missed
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS

@@ -11,7 +11,8 @@ from typing import Any, cast
 from attrs import evolve
 
 from checker.errors import CannotCheckError, UsageError
-from checker.model.without import STRICT_RECOVERY, budgets_of, left_out
+from checker.model.faults.table import STRICT_RECOVERY
+from checker.model.faults.without import budgets_of, left_out
 from checker.raft.adapter import RaftAdapter
 from checker.raft.simulation.recovery import AVAILABILITY
 from checker.search.counterexample import Counterexample, ScenarioFailure

@@ -7,10 +7,10 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.model.faults.write_faults import CRASH
 from checker.model.properties import Property
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Local
-from checker.model.write_faults import CRASH
 from checker.raft.builtin.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.builtin.system import APPLY, RECEIPT, STORE, RaftServer
 from checker.traces.departures import result_of

@@ -25,6 +25,7 @@ from attrs import frozen
 
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import elapse_kind, elapsed_ms
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE, POWER_FAILURE, has_final_sends
 from checker.model.network import avoids_reset, is_answer
 from checker.model.preemption import LOOP_TURN, OUTCOME_LIMIT, choice_of_error, is_extra_outcome
 from checker.model.properties import Property
@@ -41,7 +42,6 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.model.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE, POWER_FAILURE, has_final_sends
 from checker.runs.nodes import SavedNodes
 from checker.runs.replaying import split_choice
 from checker.runs.rules import RunRules

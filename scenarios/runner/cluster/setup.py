@@ -8,13 +8,13 @@ from typing import ClassVar, Final
 
 from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.faults.write_faults import FINISH_WRITE
 from checker.model.network import Posting, rules_of
 from checker.model.properties import Property
 from checker.model.scripted_events import scripted_kinds
 from checker.model.step_runner import StepObservers, run_step
 from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
-from checker.model.write_faults import FINISH_WRITE
 from checker.traces.recording import describe_state
 from checker.traces.trace import FieldChange
 from scenarios.language.diagnostics import did_you_mean

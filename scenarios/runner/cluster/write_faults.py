@@ -6,11 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from checker.model.environment import is_environment
-from checker.model.network import SIGTERM, avoids_reset
-from checker.model.step_runner import HandlerError, Outcomes, StepViolation
-from checker.model.system import Step
-from checker.model.system_info import has_faults_in_restarts
-from checker.model.write_faults import (
+from checker.model.faults.write_faults import (
     ARMED_FOR_RESTART,
     CRASH,
     CRASHED_IN_WRITE,
@@ -24,6 +20,10 @@ from checker.model.write_faults import (
     loss_kind,
     stores_other_part,
 )
+from checker.model.network import SIGTERM, avoids_reset
+from checker.model.step_runner import HandlerError, Outcomes, StepViolation
+from checker.model.system import Step
+from checker.model.system_info import has_faults_in_restarts
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.trace_recorder import StepCause
 from scenarios.runner.errors import ActionError

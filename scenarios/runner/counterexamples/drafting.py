@@ -13,9 +13,9 @@ from attrs import evolve
 
 from checker.model.channels import ExactMessage, place_of
 from checker.model.describing.message_text import describe_message
+from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.network import Posting
 from checker.model.state_space import Delivery, Disconnect, Drop, Duplication, LocalEvent
-from checker.model.write_faults import POWER_FAILURE
 from checker.search.counterexample import Counterexample
 from checker.traces.recording import OWN_KINDS
 from scenarios.language.terms import Stage

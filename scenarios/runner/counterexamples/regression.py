@@ -13,10 +13,10 @@ from itertools import count
 
 from attrs import define, evolve
 
+from checker.model.faults.write_faults import late_write_warning
 from checker.model.live import TimeIsUp
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.write_faults import late_write_warning
 from checker.objects.world.output import OUTPUT
 from checker.regression import RECORD_AGAIN
 from checker.simulation import RECOVERS

@@ -14,9 +14,9 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.forward import FORWARD, is_long_run, named_first, only_choice
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.write_faults import POWER_FAILURE
 from checker.simulation import RECOVERS
 from checker.traces.matching import DELIVER, DISCONNECT, DROP, DUPLICATE, EVENT, SavedStep
 from scenarios.language import tree
@@ -154,7 +154,7 @@ def _take_named_outcome(handler: Callable[[tree.Statement], None], statement: tr
     def take() -> bool:
         try:
             handler(statement)
-        except (NothingToActOn, OpenChoice):
+        except NothingToActOn, OpenChoice:
             if only_choice() is None:
                 raise
             return False

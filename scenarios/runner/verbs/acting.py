@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.state_space import FAULTS
 from checker.model.system import Event
-from checker.model.write_faults import CRASHED_IN_WRITE
 from scenarios.language import tree
 from scenarios.language.terms import Amount, Selectors
 from scenarios.language.vocabulary import NETWORK_BUDGETS

@@ -6,11 +6,11 @@ from typing import Final
 
 from checker.errors import did_you_mean
 from checker.model.abilities import abilities_of
+from checker.model.faults.searched_events import FAIL_OTHER_CALL, REFUSE_CONNECT, connect_name
+from checker.model.faults.without import event_hint
+from checker.model.faults.write_faults import POWER_FAILURE, armed_by, arming_kind
 from checker.model.network import QUEUE_FULL, has_answers, segment_kind
-from checker.model.searched_events import FAIL_OTHER_CALL, REFUSE_CONNECT, connect_name
 from checker.model.system import ClientCommand
-from checker.model.without import event_hint
-from checker.model.write_faults import POWER_FAILURE, armed_by, arming_kind
 from scenarios.language import tree
 from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler

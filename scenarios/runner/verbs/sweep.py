@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from checker.model.abilities import abilities_of, innermost_system
+from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
-from checker.model.write_faults import POWER_FAILURE
 from scenarios.language import tree
 from scenarios.runner.cluster.write_faults import ArmedFault, CrashPointReached, WriteFault
 from scenarios.runner.dialect import Handlers

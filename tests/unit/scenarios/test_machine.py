@@ -54,7 +54,7 @@ def copies_are_equal(states):
 WRONG = 3
 '''
 DISKS = """
-from checker.model.write_faults import SEARCHED_FAULTS
+from checker.model.faults.write_faults import SEARCHED_FAULTS
 from stock import Mirror
 
 class Disks(Mirror):

@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 from checker.model.caveats import untried
-from checker.model.searched_events import connect_name
+from checker.model.faults.searched_events import connect_name
 from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import bad_descriptor, is_in_own_step, need_scheduler, wait

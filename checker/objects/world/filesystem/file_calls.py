@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
-from checker.model.write_faults import FAIL_READ
+from checker.model.faults.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
 from checker.objects.world import disk

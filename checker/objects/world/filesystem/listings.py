@@ -20,8 +20,8 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
 from checker.model.channels import ExactMessage
+from checker.model.faults.write_faults import SHUFFLE_LISTINGS
 from checker.model.system import Step, Steps
-from checker.model.write_faults import SHUFFLE_LISTINGS
 from checker.objects.ground.redirects import RUNNING, StandIn, outside
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module

@@ -366,7 +366,7 @@ class Calls:
     def pending_events(self, *, spares_connects: bool = False) -> Mapping[str, Callable[[], None]]:
         """Return `deadline` if an open call has one, and `fail_call` if the node has made a call that is open.
 
-        With *spares_connects*, no `connect` is refused: see `checker/model/searched_events.py`.
+        With *spares_connects*, no `connect` is refused: see `checker/model/faults/searched_events.py`.
         """
         if not self._open and not self.waits:
             return {}

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
+from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.system import Deliver, Event, Step
-from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.operations.control import Condition, Link, OperationLimits, RaftControl, any_packet
 from checker.raft.operations.elections import has_unasked_voter
 from checker.raft.operations.progress import next_timer

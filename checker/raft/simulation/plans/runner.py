@@ -8,7 +8,7 @@ from functools import partial
 from itertools import product
 from typing import Final
 
-from checker.model.write_faults import CRASH
+from checker.model.faults.write_faults import CRASH
 from checker.raft.adapter.faults import MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.operations import elections, progress, timers
 from checker.raft.operations.control import OperationLimits

@@ -4,7 +4,7 @@ import pytest
 from attrs import frozen
 
 from checker import EventKind, Step
-from checker.model.write_faults import FINISH_WRITE
+from checker.model.faults.write_faults import FINISH_WRITE
 from tests.differential.sampling import new_run, open_variant
 
 

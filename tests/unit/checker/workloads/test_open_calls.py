@@ -8,9 +8,9 @@ import pytest
 
 from checker import Unbounded, check
 from checker.model.describing.tracebacks import details_of
+from checker.model.faults.without import not_tried
 from checker.model.lanes import shared_nodes
 from checker.model.live import SteppedNodes
-from checker.model.without import not_tried
 from checker.runs.rules import RunRules
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding

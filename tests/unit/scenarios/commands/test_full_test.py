@@ -6,7 +6,7 @@ import pickle
 import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, check
-from checker.model.without import left_out
+from checker.model.faults.without import left_out
 from examples import small_raft
 from scenarios import ClusterMachine, ScenarioSession
 from scenarios.runner import run_file

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from checker import Bounds, Local, ObjectSystem, Unbounded, check
-from checker.model.write_faults import POWER_FAILURE_KINDS
+from checker.model.faults.write_faults import POWER_FAILURE_KINDS
 from checker.raft.adapter.builtin import adapt
 from examples import small_raft
 from scenarios.cli import raftframe

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from checker import ObjectSystem
-from checker.model.without import not_tried
+from checker.model.faults.without import not_tried
 from checker.raft.adapter.builtin import adapt
 from examples import small_raft
 from raftframe import Options

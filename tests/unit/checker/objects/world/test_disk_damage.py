@@ -12,8 +12,9 @@ from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, Unbounded, check
 from checker.model.caveats import split_caveats
+from checker.model.faults.table import MEDIA_FAULTS, Draw, budgets_drawn
+from checker.model.faults.write_faults import DISK_MODES, NOT_ON_EXT4
 from checker.model.system import Local, as_steps
-from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4
 from checker.objects.world import disk, write_faults
 from checker.objects.world.filesystem import file_calls
 from checker.objects.world.sqlite import vfs
@@ -413,6 +414,9 @@ def test_runs_have_every_subset_of_the_modes():
         subsets.add(tuple(move.kind for move in run.moves))
 
     assert len(subsets) == 2 ** len(DISK_MODES)
+
+
+DAMAGE_BUDGETS = {*MEDIA_FAULTS, *budgets_drawn(Draw.AT_START)}
 
 
 def budgets_of(system):

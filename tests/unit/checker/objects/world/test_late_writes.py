@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, ObjectSystem, check
-from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP
+from checker.model.faults.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from scenarios.runner import run_file
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Deliver, Full, Local, ObjectSystem, Reduced, Unbounded, check
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE
 from checker.model.state_space import EventFilter, StateSpace
 from checker.model.system import as_steps
-from checker.model.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE
 from checker.objects.world.guard import GUARD
 from checker.runs.run import Run
 from checker.workloads import Service

@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 
 from checker import RaftAdapter, Unbounded, check
+from checker.model.faults.write_faults import NOT_ON_EXT4
 from checker.model.system import Local, as_steps
-from checker.model.write_faults import NOT_ON_EXT4
 from examples import small_raft
 
 

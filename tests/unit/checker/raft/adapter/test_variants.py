@@ -6,7 +6,7 @@ from itertools import permutations
 import pytest
 
 from checker import RaftAdapter
-from checker.model.without import left_out
+from checker.model.faults.without import left_out
 from examples import small_raft
 
 raft = RaftAdapter(

@@ -11,9 +11,10 @@ import pytest
 from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, PipeSystem, RaftAdapter, UsageError, check
+from checker.model.faults.table import FAULTS_AND_DEMANDS
+from checker.model.faults.without import left_out, not_tried
 from checker.model.system import Local, as_steps
 from checker.model.system_info import describe_fault_model, has_faults_in_restarts
-from checker.model.without import FAULTS_AND_DEMANDS, left_out, not_tried
 from checker.workloads import KeyValue, Service
 from examples.small_raft import Server, cluster, server
 from scenarios.cli import raftframe

@@ -15,23 +15,24 @@ UNREACHABLE_HOSTS: Final = "unreachable_hosts"
 REFUSED_DATAGRAMS: Final = "refused_datagrams"
 TIME_WAIT: Final = "time_wait"
 SOCKET_BUDGETS: Final = (UNREACHABLE_HOSTS, REFUSED_DATAGRAMS, TIME_WAIT)
-FOLLOWED_BUDGETS: Final = {UNREACHABLE_HOSTS: "disconnects", REFUSED_DATAGRAMS: "restarts"}
-"""By default, random runs have such a fault only if they have this plainer one."""
+
+CONNECT_TIMES_OUT: Final = EventKind("next connect times out", UNREACHABLE_HOSTS, is_expected=False)
+CONNECT_FINDS_NO_ROUTE: Final = EventKind("next connect finds no route", UNREACHABLE_HOSTS, is_expected=False)
+SEND_TIMES_OUT: Final = EventKind("next send times out", UNREACHABLE_HOSTS, is_expected=False)
+SEND_FINDS_NO_ROUTE: Final = EventKind("next send finds no route", UNREACHABLE_HOSTS, is_expected=False)
+UNREACHABLE_KINDS: Final = (CONNECT_TIMES_OUT, CONNECT_FINDS_NO_ROUTE, SEND_TIMES_OUT, SEND_FINDS_NO_ROUTE)
+REFUSE_DATAGRAM: Final = EventKind("next datagram is refused", REFUSED_DATAGRAMS, is_expected=False)
 
 CONNECT, SEND, DATAGRAM = "connect", "send", "datagram"
 ANNOUNCED_ERRORS: Final = {
-    "next connect times out": (CONNECT, errno.ETIMEDOUT),
-    "next connect finds no route": (CONNECT, errno.EHOSTUNREACH),
-    "next send times out": (SEND, errno.ETIMEDOUT),
-    "next send finds no route": (SEND, errno.EHOSTUNREACH),
-    "next datagram is refused": (DATAGRAM, errno.ECONNREFUSED),
+    CONNECT_TIMES_OUT.name: (CONNECT, errno.ETIMEDOUT),
+    CONNECT_FINDS_NO_ROUTE.name: (CONNECT, errno.EHOSTUNREACH),
+    SEND_TIMES_OUT.name: (SEND, errno.ETIMEDOUT),
+    SEND_FINDS_NO_ROUTE.name: (SEND, errno.EHOSTUNREACH),
+    REFUSE_DATAGRAM.name: (DATAGRAM, errno.ECONNREFUSED),
 }
 """The call that each event aims at, and its error."""
 
-*UNREACHABLE_KINDS, REFUSE_DATAGRAM = (
-    EventKind(name, REFUSED_DATAGRAMS if call == DATAGRAM else UNREACHABLE_HOSTS, is_expected=False)
-    for name, (call, _) in ANNOUNCED_ERRORS.items()
-)
 KEEP_CLOSED_PORTS: Final = EventKind("keep closed ports", TIME_WAIT, is_expected=False)
 REPAIR_NETWORK: Final = EventKind("repair network", "repairs", is_expected=False)  # It undoes all the others.
 SOCKET_FAULTS: Final = (*UNREACHABLE_KINDS, REFUSE_DATAGRAM, KEEP_CLOSED_PORTS)

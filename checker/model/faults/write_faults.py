@@ -129,12 +129,7 @@ SEARCHED_FAULTS: Final = {
 }
 """The events that a system declares. They reach past two atomic file replacements in one step. A sweep has no limit,
 and neither has a random run with `late_writes`."""
-MEDIA_FAULTS: Final = (WIPE_DISK, FLIP_BYTE, FLIP_LOG_BYTE, *(arming_kind(FAIL_READ, read) for read in range(1, 5)))
-"""Few programs promise to survive these, so their budgets stay 0 unless the user names them."""
-MEDIA_BUDGETS: Final = frozenset({"wiped_disks", "flipped_bytes", "flipped_log_bytes", "failed_reads"})
-SWARM_BUDGETS: Final = frozenset({"torn_writes", "partial_writes", "listing_order", "faults_in_starts"})
-"""A random run decides at its beginning which of these it spends."""
-DAMAGE_BUDGETS: Final = SWARM_BUDGETS | MEDIA_BUDGETS
+FAILED_READS: Final = tuple(arming_kind(FAIL_READ, read) for read in range(1, 5))
 POWER_FAILURE_KINDS: Final = frozenset(SEARCHED_FAULTS[POWER_FAILURE])
 LATE_WRITE: Final = "the bug may have moved to a later write"
 LATE_CRASH_GAP: Final = untried(

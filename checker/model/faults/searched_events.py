@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Final
 
+from checker.model.faults.write_faults import POWER_FAILURE_KINDS
 from checker.model.system import ActorId, EventKind, Local
-from checker.model.write_faults import POWER_FAILURE_KINDS
 
 if TYPE_CHECKING:
     from checker.model.state_space import StateSpace
