@@ -159,16 +159,17 @@ def check(
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         problem = evolve(problem, ignored=properties.ignored) if isinstance(properties, ExactProperties) else problem
-        with PREMISES.recording():
-            report = _with_scope_and_bounds(_solve(problem, strategy, test_every_step=test_every_step), problem)
+        report = _solve_with_scope(problem, strategy, test_every_step=test_every_step)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     return _flag_empty_pass(system, bounds, report)
 
 
-def _with_scope_and_bounds(report: Report, problem: SearchProblem) -> Report:
-    """Return *report* with what its verdict covers, and with the bounds of its search."""
-    scoped = with_scope(report, problem, lambda: guide_of(problem.space.system).fatal_properties())
-    return _with_search_bounds(scoped, problem.space, problem.predicates)
+def _solve_with_scope(problem: SearchProblem, strategy: Strategy, *, test_every_step: bool) -> Report:
+    """Return the report of a search, with what its verdict covers, and with its bounds."""
+    with PREMISES.recording():
+        report = _solve(problem, strategy, test_every_step=test_every_step)
+        scoped = with_scope(report, problem, lambda: guide_of(problem.space.system).fatal_properties())
+        return _with_search_bounds(scoped, problem.space, problem.predicates)
 
 
 def _default_strategy(system: System, limits: Limits, initial: GlobalState | None, *, is_bounded: bool) -> Strategy:

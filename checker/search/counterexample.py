@@ -134,7 +134,7 @@ class Draft(Counterexample):
 
 
 @frozen
-class ScenarioFailure(Counterexample):
+class ConformanceFailure(Counterexample):
     """A conformance scenario that fails, although no ordinary run with its moves does. A line of it is the `property`.
 
     `text` is a copy of the scenario that names no system.

@@ -103,10 +103,6 @@ class TimeBudget:
         finally:
             self.overhead_s += self.now() - begin_s
 
-    def has_passed(self, time_s: float) -> bool:
-        """Check whether the clock is beyond *time_s*."""
-        return self.now() > time_s
-
     def _confirming_s(self, waiting: int) -> float:
         return waiting * CONFIRMING_REPLAYS * (fmean(self.replays_s) if self.replays_s else 0)
 

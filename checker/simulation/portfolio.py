@@ -51,7 +51,7 @@ _STRATEGIES: Final[dict[str, Callable[[Any, Run], RandomStrategy]]] = {
 
 
 class ScenarioStatus(Enum):
-    """How much a conformance scenario has tested."""
+    """The status of a conformance scenario says how much of it has run."""
 
     SKIPPED = auto()  # the system lacks something that it requires
     NOT_EXERCISED = auto()  # it has not reached its point, or only with events that the user has ruled out

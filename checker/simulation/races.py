@@ -33,7 +33,7 @@ LINE_EVERY: Final = 5  # races of a window that ends in a lock; only a hold at a
 USUAL_NODES: Final = 3  # a smaller cluster may have no rival
 
 
-class Window(NamedTuple):
+class RaceWindow(NamedTuple):
     """A race window. The `marks` of its step tell apart the writes that can follow one `site`."""
 
     site: str
@@ -46,9 +46,9 @@ class Races:
 
     def __init__(self, counts: MoveCounts) -> None:
         self._counts, self._survey = counts, WindowSurvey()
-        self._recipes: dict[Window, Recipe] = {}
-        self._costs: dict[Window, tuple[bool, int]] = {}  # of each prefix that no race has had yet
-        self._attempts: Counter[Window] = Counter()
+        self._recipes: dict[RaceWindow, Recipe] = {}
+        self._costs: dict[RaceWindow, tuple[bool, int]] = {}  # of each prefix that no race has had yet
+        self._attempts: Counter[RaceWindow] = Counter()
         self._surveyed = self._spent = 0
 
     def next(self, core_moves: int) -> Recipe | None:
@@ -77,14 +77,14 @@ class Races:
         # A thread that continues has a backlog, so its reads may belong to an earlier piece of work.
         is_telling = found and run.moves[-1].kind != LOOP_TURN and variant.guide.has_effect(before, step)
         for site in found if is_telling else ():
-            if cost <= self._costs.get(window := Window(site, found[site], step.marks), cost):
+            if cost <= self._costs.get(window := RaceWindow(site, found[site], step.marks), cost):
                 race, self._costs[window] = partial(self._race, window, tuple(run.moves)), cost
                 self._recipes[window] = Recipe(RACES, variant.variation, race, has_prefix=True)
         found.clear()
         is_due = self._surveyed < FIRST_SURVEYED + SURVEY_SHARE * self._counts.moves
         WindowSurvey.active, self._surveyed = self._survey if is_due else None, self._surveyed + is_due
 
-    def _race(self, window: Window, moves: Sequence[Move], guide: Guide, run: Run) -> RandomStrategy:
+    def _race(self, window: RaceWindow, moves: Sequence[Move], guide: Guide, run: Run) -> RandomStrategy:
         """Repeat *moves*, and hold a thread of the last one in *window*. Return the strategy for the rest."""
         *prefix, last = moves
         self._attempts[window] += 1

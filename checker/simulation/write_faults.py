@@ -87,13 +87,6 @@ class WriteFaults:
             distance = int(LONGEST_DISTANCE ** run.random.random()) if is_late else run.random.choice(DISTANCES)
             self._aimed[actor] = fault, distance, restarts
 
-    def fail_next(self, actor: int) -> None:
-        """Let the next write of *actor* fail."""
-        if self._counts_writes():
-            self._run.fire(actor, FAIL_WRITE)
-        else:
-            self._aimed[actor] = FAIL, 1, False
-
     def aim_anywhere(self) -> None:
         """Aim a random fault at a random actor."""
         run = self._run

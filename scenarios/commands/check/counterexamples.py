@@ -16,7 +16,7 @@ from checker.model.forward import is_long_run
 from checker.model.properties import Property, as_property
 from checker.model.temporal import Eventually
 from checker.raft import CONTRACT
-from checker.search.counterexample import Draft, ScenarioFailure
+from checker.search.counterexample import ConformanceFailure, Draft
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from checker.traces.trace import SCRIPT
@@ -102,7 +102,7 @@ def scenario_of_run(
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": origin, "place": place}
     if name == CONTRACT:
         raise ValueError("`checker.check_application` repeats a breach of the contract, given these commands")
-    if isinstance(failure, ScenarioFailure):
+    if isinstance(failure, ConformanceFailure):
         return with_headers(failure.text, {**origin, **headers_of(setup, place)})
     if SCRIPT in failure.trace.about:
         return _scenario_of_script(setup, failure, name, place, origin)

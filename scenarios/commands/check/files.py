@@ -20,7 +20,7 @@ from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
-from checker.search.counterexample import Draft, ScenarioFailure
+from checker.search.counterexample import ConformanceFailure, Draft
 from checker.search.report import Counterexample, index_entries
 from checker.simulation import RECOVERS
 from checker.simulation.ledger import TimeShare
@@ -246,7 +246,7 @@ def scenario_text(options: CheckOptions, subject: Subject, failure: Counterexamp
 
 def _with_output(trace: Trace, failure: Counterexample) -> Trace:
     """Return *trace* with what each step of *failure* prints and logs, unless it is long or cannot be taken again."""
-    if len(trace.steps) > MOST_STEPS_WITH_OUTPUT or isinstance(failure, ScenarioFailure):  # `replay` shows it
+    if len(trace.steps) > MOST_STEPS_WITH_OUTPUT or isinstance(failure, ConformanceFailure):  # `replay` shows it
         return trace
     with (
         suppress(CheckerError, KeyboardInterrupt),
@@ -268,7 +268,7 @@ def _test(
     # Only a scenario has the recovery check, ignores logged exceptions, or names an attribute of an adapter.
     # The steps of any other test come from the trace, which a draft lacks.
     if (
-        isinstance(failure, Draft | ScenarioFailure)
+        isinstance(failure, Draft | ConformanceFailure)
         or failure.property == RECOVERS
         or NO_HANDLER_ERROR in options.ignore
         or options.reference.endswith(WITHOUT_INFERENCE)

@@ -17,7 +17,7 @@ from checker.model.abilities import abilities_of
 from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.grouping import grouped
 from checker.model.system import System
-from checker.search.counterexample import ScenarioFailure
+from checker.search.counterexample import ConformanceFailure
 from checker.search.known import is_known
 from checker.search.wording import brief_notes, unfinished_shrink
 from checker.traces.fitting import counted, cut_line, report_width
@@ -186,7 +186,7 @@ def print_runs(report: Report, *, is_brief: bool) -> None:
     from checker.views import print_text
 
     for run in (one for one in (*report.violations, report.reached) if one is not None):
-        if isinstance(run, ScenarioFailure):
+        if isinstance(run, ConformanceFailure):
             click.echo(run.report, nl=False)
         else:
             print_text(run.trace, brief=is_brief)

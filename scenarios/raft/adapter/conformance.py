@@ -15,7 +15,7 @@ from checker.model.faults.table import STRICT_RECOVERY
 from checker.model.faults.without import budgets_of, left_out
 from checker.raft.adapter import RaftAdapter
 from checker.raft.simulation.recovery import AVAILABILITY
-from checker.search.counterexample import Counterexample, ScenarioFailure
+from checker.search.counterexample import ConformanceFailure, Counterexample
 from checker.simulation import RECOVERS
 from checker.simulation.findings import with_settings_label
 from checker.simulation.portfolio import ScenarioOutcome, ScenarioStatus, as_sampled
@@ -79,7 +79,7 @@ def confirm_scenario(config: SimulationConfig, name: str, size: int) -> Countere
     actions = (event.as_action(run.setup) for event in result.replayable_events)
     about = {"scenario": f"{NAME}/{name}", "network": run.setup.network}
     title = f"{signature.check}: {cause.violation.reason}"
-    failure = ScenarioFailure(
+    failure = ConformanceFailure(
         signature.check,
         cause.violation.reason,
         tuple(filter(None, actions)),
