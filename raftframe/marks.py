@@ -1,4 +1,8 @@
-"""Marks: named facts about a step. Coverage, monitors, pause points (`on substate X`) and pictures use them."""
+"""Marks: named facts about a step. Coverage, monitors, pause points (`on substate X`) and pictures use them.
+
+Scenarios assert on marks, and not on logs. A misspelt mark is an error, but a misspelt regular expression just never
+matches.
+"""
 
 from __future__ import annotations
 

@@ -20,6 +20,9 @@ Do not move that check into the table: stored logs, and servers of earlier relea
 With the option `filter_retries`, the leader alone consults the table, and servers apply every entry. The application's
 state then does not depend on the table. So the log may begin with entries that were written without sessions, in which
 a serial can occur twice.
+
+Two simpler designs would fail. Remembering every closed session would need unbounded memory. A mark on each entry that
+was written with sessions would be lost in a user's own store.
 """
 
 from __future__ import annotations

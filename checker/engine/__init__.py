@@ -20,6 +20,8 @@ defines the arrays that Python and machine code share: read it before `kernel`. 
 code and caches it on disk. `walks` is the same search along random paths. `graph` offers the explored state graph to
 users.
 
+The system's own code runs in one thread, since the interpreter would run only one at a time anyway.
+
 The semantics are defined in `checker/model/state_space.py`, in plain Python. `tests/differential` compares this package
 with it.
 """

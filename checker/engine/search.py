@@ -4,7 +4,9 @@ A level is expanded in rounds. In each round the workers expand some states into
 misses, and the store keeps the candidates that are new. States that had misses are expanded again in the next round.
 
 A violation ends the search only when its level is complete. Otherwise the order within the level, and so the number of
-workers, would decide what is counted and reported.
+workers, would decide what is counted and reported. A checkpoint waits for the end of a level too.
+
+The first counterexample is a shortest one, while that of a depth-first search would be long.
 """
 
 from __future__ import annotations
@@ -206,7 +208,7 @@ class FullSearch(Search):
                 self.store.advance(self.workers)
         except DiskError:
             cut = "disk"
-        except (LimitError, MemoryError):
+        except LimitError, MemoryError:
             cut = "memory"
         if cut is not None:
             self.counts.limits_hit.append(cut)

@@ -2,6 +2,9 @@
 
 The next step of an actor then begins in its newest state. So a system whose nodes cannot be copied keeps each node
 running, and repeats only a sample of its steps to test their determinism. The steps are the same either way.
+
+The replay of a long run computes only the outcomes that it takes (`named_first`). Each other outcome repeats the node's
+events, which takes quadratic time. A short run gets all outcomes, since another one may raise.
 """
 
 from __future__ import annotations

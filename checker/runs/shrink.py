@@ -2,6 +2,8 @@
 
 An attempt costs as much as the run is long. So the passes that can remove most come first: `remove_large_parts`, then
 `remove_moves`. The last pass, `polish`, needs many attempts for a rare gain.
+
+Shrinking edits the failing run, and samples no new ones, because short random runs seldom have its signature.
 """
 
 from __future__ import annotations

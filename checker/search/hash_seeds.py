@@ -8,6 +8,8 @@ checks of this process. If a file that it may have imported changes, it is repla
 a test that patched the code, a global variable, a cache that an object fills when it is read, or a set in a library,
 which has the same order in all other processes. So a difference counts only if new processes, which have done the same
 work, also disagree with each other.
+
+With hash seeds alone, it would take seven processes to see both orders of nearly every pair of strings.
 """
 
 from __future__ import annotations

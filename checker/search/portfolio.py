@@ -12,6 +12,8 @@ No method is the fastest on every system, and none can tell early whether it wil
    start over without it.
 
 So the portfolio needs about twice the work of a proof, and three to five times that of a search.
+
+A formula that predicts the fastest method would need constants, and those do not carry over from one system to another.
 """
 
 from __future__ import annotations

@@ -26,4 +26,7 @@ The result does not depend on the number of owners. There are always `SHARDS` sh
 of each shard, offers are claimed in the order of the shards that they come from, and misses are filled in the order of
 their numbers. So numbers, fingerprints and parents are the same for one owner and for a hundred, and so are the counts
 and the counterexample.
+
+Owners keep no tables or checkpoints of their own. Otherwise they would have to agree on the numbers of states, and on a
+consistent snapshot.
 """

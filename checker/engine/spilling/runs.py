@@ -8,6 +8,9 @@ differences between neighbours: at a billion words, 38 bits instead of 64.
 When there are `FAN_IN` files of the same *tier*, they are merged into one of the next tier (a log-structured merge
 tree). So n batches make at most FAN_IN * log(n) files, and each word is written log(n) times, with logarithms to the
 base FAN_IN.
+
+This is the method of Stern and Dill (1998). Billions of single seeks would take weeks. A Bloom filter would not help,
+because half of the words belong to states that were seen before.
 """
 
 from __future__ import annotations

@@ -17,6 +17,8 @@ A checkpoint of format 7 lacks the calls of invariants, so it relies on their na
 its search took equal values of different types, such as 1 and True, for one state, and may have skipped states.
 
 States and messages are pickled. Unpickling can run any code, so resume only from checkpoints that you trust.
+
+A hash of the properties' code could not replace their calls: it would miss a change in a value that they have captured.
 """
 
 from __future__ import annotations

@@ -20,6 +20,9 @@ then the messages that were ever sent to it.
 
 If the kernel finds an entry that is UNKNOWN, it notes a miss, and `fill` computes the entry. A number never changes
 once it is given. Numbers are given in the order of need, so the same search gives the same numbers in every process.
+
+The tables are not filled beforehand for each actor alone. That would run the code on pairs of state and event that no
+run reaches, and would prove nothing about majorities.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Zobrist keys: pseudo-random 64-bit words that stand for interned values. Fingerprints are sums of them."""
+"""Zobrist keys: pseudo-random 64-bit words that stand for interned values. Fingerprints are sums of them.
+
+With a sum, a transition updates only the parts of a state that it changes, and never hashes the whole state.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,8 @@ from the name of the variable. So a saved run replays with another secret too.
 
 Any other value may be a secret as well, but a program needs its settings. So nodes get it, and reports show the name of
 its variable instead, as in `env_MODE`. A value that stands in the user's own files stays: it is an ordinary word there.
+
+A mask in reports would miss an encoded value, and an empty environment would silently drop a program's settings.
 """
 
 from __future__ import annotations

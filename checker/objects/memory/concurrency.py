@@ -2,6 +2,9 @@
 
 A search has to know its kinds of events before the first step, so the runtime is chosen before the code runs. If
 this guess misses a thread, the search begins again (`checker/model/late_threads.py`).
+
+By default, timers and pools get threads only if other code uses threads. Otherwise they would multiply the states of a
+single-threaded class. A trial run could not replace the guess: it would miss a thread that only a rare run starts.
 """
 
 from __future__ import annotations

@@ -8,4 +8,8 @@ setup       runs the user's migrations, and keeps them from any other server
 clients     adapts the client libraries; `libpq.py` does so for those that are written in C
 postgres    knows PostgreSQL; `postgres_wire.py` reads its protocol
 redis       knows Redis and Valkey
+
+The servers are the real programs, because a mock would have to guess their locks and isolation levels. To go back, a
+server starts anew on the files of its setup: truncating tables would leave sequences, roles and DDL behind. Only a
+crash is modelled, because a real one takes long, and would lose no unsynced write.
 """

@@ -2,6 +2,8 @@
 
 A node whose code waits cannot be put back. A scenario, a replay or a walk mostly continues from the newest state of
 each node, and finds it here. A step moves the node on, so a second step from the same state repeats its events.
+
+Saving a node with a fork would cost about as much as replaying 25 events.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ which also ends a wait for a lock, and any other thread with an exception. A tim
 signal, because a regular expression keeps the watchdog from running. SIGALRM is left to others, such as pytest-timeout.
 
 The step cannot catch its interruption: from then on, each line of the user's code raises it again.
+
+The threads and tasks of a crashed node are unwound, and stopped if they go on (`unwinding`). If they were dropped
+instead, Python would run their `finally` blocks in the middle of another step.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Python announces none of them, so the kernel hands them over (`ground/dispatch.py`). A call that is not known to be
 harmless never runs. Imports and debuggers work `outside` of the step, where no call is dispatched.
+
+Changing to another folder would not protect real files: it would affect the other threads of the user's process.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ A crash there is that of the process, or a power failure. Writes, renames and sy
 
 A crash raises no exception, because `finally` blocks would then write what a real crash loses. It saves the disk and
 the output so far instead. The step runs to its end, and the driver restarts the node from that `CrashImage`.
+
+The data that the node has sent before such a crash may arrive or be lost. Always delivering it would be wrong, because
+a power failure can lose it, and saved scenarios have that outcome.
 """
 
 from __future__ import annotations

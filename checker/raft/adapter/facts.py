@@ -2,6 +2,15 @@
 
 The steps of a probe may depend on the fact that it measures. Such a probe states an assumption, and gets a stepper of
 its own from `Facts.assuming`.
+
+One run for all facts would lengthen the start-up: the events of the smoke test depend on some of them, and most
+commands need only a few of the others.
+
+The probes have three servers, and larger clusters share their results, except for the timers that a single server
+counts. A probe of each size would take longer than the first runs.
+
+Each command probes anew. A program may depend on any file, so an earlier result could be stale, and weaken a search
+that then passes.
 """
 
 from __future__ import annotations

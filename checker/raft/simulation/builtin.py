@@ -1,4 +1,8 @@
-"""The guide of the built-in Raft."""
+"""The guide of the built-in Raft.
+
+Its runs follow plans, and never scenarios. A scenario builds this Raft from its own headers, so it would not test the
+options and the application that the search was given.
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,12 @@
 
 `RunScheduler` has rules 1 to 3. `FairScheduler` adds rules 4 and 5, and tells a backlog from a cluster that never comes
 to rest.
+
+The virtual clock does not decide whether a Raft is stuck. An adapter replaces random timeouts by fixed ones, so a
+correct Raft could split its votes again and again.
+
+When a recovery check stalls, a background `timer` without work is undone. If it stayed in the run, each try would
+advance the clock, and the heartbeats that follow would look like a livelock.
 """
 
 from __future__ import annotations

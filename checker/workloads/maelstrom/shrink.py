@@ -1,4 +1,7 @@
-"""Shrinks the script of a failing run. Leaving out a single delivery or timer would be a fault that Maelstrom lacks."""
+"""Shrinks the script of a failing run. Leaving out a single delivery or timer would be a fault that Maelstrom lacks.
+
+With such a fault, the saved test would still fail after the fix.
+"""
 
 from __future__ import annotations
 

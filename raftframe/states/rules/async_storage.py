@@ -23,6 +23,9 @@ before it.
 The application gets committed entries later, and only those that are stored here. A follower may learn that an entry is
 committed before it has stored it, and neither the application nor a snapshot may be ahead of the log that a restart
 finds.
+
+The term is enough to identify a finished write. A number for each write would distinguish no further cases, and would
+give a search more states.
 """
 
 from __future__ import annotations

@@ -12,6 +12,8 @@ leader notices the loss.
 
 The options `progress` and `pipelining` switch flow control on. With `reject_hint`, in any state, a rejection says where
 the logs may agree, so that repairing a log takes one message per term instead of one per entry (§5.3).
+
+No message has a timer of its own, because that would need a clock in the protocol.
 """
 
 from __future__ import annotations

@@ -9,6 +9,9 @@ and the answers to the new heartbeat start the next one. A read in between takes
 A lease assumes that clocks run at about the same rate. `leader_stickiness` keeps a follower's promise through restarts
 and late responses. The target of a leadership transfer ignores leases, and may start its election much later. Therefore
 a leader that has started a transfer has no lease for the rest of its term.
+
+The lease is not derived from the check of the quorum, as it is in etcd. The result of that check may be a whole
+interval old.
 """
 
 from __future__ import annotations

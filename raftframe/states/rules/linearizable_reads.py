@@ -12,6 +12,8 @@ A read waits at the server that its client asked (`ServerState.reads`), first fo
 leader keeps the reads that it has to confirm, its own and those of its followers, in `LeaderData.rounds`. A server that
 loses its leader or its leadership redirects the reads without an index. Reads with an index stay confirmed, whichever
 server leads.
+
+Without the number of the round, a late answer to an earlier heartbeat would confirm a read.
 """
 
 from __future__ import annotations

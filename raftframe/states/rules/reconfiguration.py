@@ -11,6 +11,9 @@ majorities. Therefore a change must wait until
 A second entry ends a joint configuration after the first is committed. The leader appends it automatically (implicit),
 or when an operator asks for it (explicit). A leader that is no voter of the committed configuration steps down
 (§4.2.2).
+
+If a change took effect only when it is applied, as in etcd, a candidate would have to wait for its application to catch
+up.
 """
 
 from __future__ import annotations

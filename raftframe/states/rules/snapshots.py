@@ -12,6 +12,8 @@ discarded, because it ends before the snapshot or differs from it.
 A lost part is sent again with the leader's next heartbeat. A follower that receives an unexpected part answers with the
 number of the one that it needs; this also covers followers that have lost earlier parts. Nothing is stored before the
 last part arrives; then the whole snapshot is stored in one write.
+
+Storing single parts would make a restart recognise incomplete snapshots.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""Runs single scenarios of the conformance suite for a random simulation, which loads this module by its name."""
+"""Runs single scenarios of the conformance suite for a random simulation, which loads this module by its name.
+
+If the command passed this module in, `checker.check` and the workers would search less. Compiled plans cannot replace
+it: they have no expectations, and do not know whether they have reached their point.
+
+In a search, a scenario pauses no event loop. Each pause replays its server, which would more than double the time of
+the core. The saved copy has the tag `conformance`, so that it takes the same steps.
+"""
 
 from __future__ import annotations
 

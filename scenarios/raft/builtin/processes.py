@@ -20,6 +20,9 @@ reports it (`clusters.controlled`).
 A server that raises, or whose process ends, is down, and that is a violation. Every wait has a time limit, and ends the
 run with an error. `close` kills all processes. If this process dies first, the others end by themselves (see
 `clusters.agent`), and the next run removes their logs (`scratch`).
+
+If the processes ran freely, the trace would differ from the simulated one. So they never race, and only the mode
+`threads` covers races. A relay process could not hold messages back either: a restarted server would refuse them.
 """
 
 from __future__ import annotations

@@ -8,6 +8,9 @@ at that moment. So a leader's message that arrives just in time prevents the ele
 The scenario thread must know when all due timers have fired. A timer thread is always in one of three places: asleep in
 `SharedClock.wait`, about to look for due timers, or firing one. So if all threads are asleep and no timer is due, then
 every due timer has fired.
+
+The clock advances only when every server is idle. Sleeping until the threads have probably finished would be slow, and
+still flaky.
 """
 
 from __future__ import annotations

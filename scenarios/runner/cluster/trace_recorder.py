@@ -2,6 +2,8 @@
 
 A replayable event is a printed move: `want ann`, `deliver ask ann -> bob`. A counterexample file consists of them.
 A move without a `Wording` has no line, because another line implies it: `crash` also loses the outbox.
+
+States are described only when the trace is read. A description grows with its state, and most runs pass.
 """
 
 from __future__ import annotations

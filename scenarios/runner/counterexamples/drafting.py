@@ -1,6 +1,9 @@
 """Writes the lines of a counterexample from its actions and their messages alone. No node takes a step for that.
 
 `replay.py` is the slow twin. It sees the outcomes of each step, so its lines are plainer and have comments.
+
+A failure is saved like this before any replay, because a slow system may have no time for one. Only a short run is
+replayed afterwards.
 """
 
 from __future__ import annotations

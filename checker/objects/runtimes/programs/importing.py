@@ -1,6 +1,8 @@
 """Imports the project's modules for one process. By default, all processes share one import of a library.
 
 Python's own machinery would read the real disk for each process, and hold a real lock while a module's code waits.
+
+Processes cannot share the project's modules, because a program's classes and constants can depend on its arguments.
 """
 
 from __future__ import annotations

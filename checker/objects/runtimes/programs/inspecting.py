@@ -1,4 +1,9 @@
-"""Finds the parts of a running program that `vars` of its namespace leaves out."""
+"""Finds the parts of a running program that `vars` of its namespace leaves out.
+
+A read remembers frames, and not objects. `running_objects` returns the first object of a class, so a live node that
+remembered an older one would differ from its saved state. A thread's frames are forgotten before it runs, or they would
+keep their variables alive and delay finalizers.
+"""
 
 from __future__ import annotations
 

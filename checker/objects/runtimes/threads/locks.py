@@ -5,6 +5,8 @@ untouched: the scheduler notes which thread of its node holds which lock. So eac
 that of `logging`, and a held thread keeps no real thread waiting.
 
 While a node is read, a lock that is taken says so, and yet lets every caller pass.
+
+The methods are patched in place (`ground/loans.py`). With replacement classes, a lock from an import would remain real.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A loop that only reads changes nothing but its stack and its locks, so `polling.py` needs no snapshot to compare it with
 itself. Each instruction and each function that is not listed here counts as a write. That is always safe.
+
+Two snapshots would show an idle loop too. But they grow with the node, and each step of another thread would need them
+again.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""One thread of a node, and the words by which traces name it."""
+"""One thread of a node, and the words by which traces name it.
+
+It is a greenlet. With threads of the operating system, every context switch would go through the kernel.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,8 @@ if a step with threads has written one of that name. The window's *site* is the 
 thread holds no lock: the line that takes the lock again, or else the write itself.
 
 Names only approximate variables. That costs runs and no verdict, since a window merely directs a preemption.
+
+Tracking objects and locksets, as a race detector does, would slow down every step.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""The real SQLite on the simulated disk of a node."""
+"""The real SQLite on the simulated disk of a node.
+
+A model of SQLite's locks and syncs would have to guess what each of its settings does.
+"""
