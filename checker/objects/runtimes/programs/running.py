@@ -9,6 +9,7 @@ import multiprocessing.context
 import os
 import signal
 import sys
+import sysconfig
 import tempfile
 import traceback
 import types
@@ -44,6 +45,7 @@ from checker.objects.world.signals import call_handler
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
+_INSTALLED_SCRIPTS: Final = sysconfig.get_path("scripts")  # the commands of packages, such as `uvicorn`
 _OF_LOOP: Final = vars(thread_loop)
 
 
@@ -62,7 +64,8 @@ class RunningProgram(NodeProcess):
             scheduler,
             is_first,
         )
-        self._script = None if command.is_module else files.script(command.target, folder, launch.caller_folder)
+        folders = folder, launch.caller_folder, _INSTALLED_SCRIPTS
+        self._script = None if command.is_module else files.script(command.target, *folders)
         first = [folder, launch.caller_folder] if self._script is None else [disk.parent_of(self._script)]
         given = map(disk.resolve, filter(None, env.get("PYTHONPATH", "").split(os.pathsep)))
         self.pipes = InputPipe(scheduler), OutputPipe(scheduler, 1, launch.on_stdout), OutputPipe(scheduler, 2, None)

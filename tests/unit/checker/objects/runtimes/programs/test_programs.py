@@ -55,6 +55,14 @@ def piped(command="main.py"):
     return ObjectSystem(["a"], lambda name, node: Piped(name, node, command), events={"feed": Piped.feed})
 
 
+def test_a_command_of_an_installed_package_is_a_program():
+    system = piped("uvicorn --version")
+
+    printed = system.read(system.initial("a"), lambda piped: piped.lines)
+
+    assert printed[0].startswith("Running uvicorn")
+
+
 STORE = """
     import enum, dataclasses, collections, functools, typing
     class Role(enum.Enum):
