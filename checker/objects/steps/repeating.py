@@ -11,6 +11,7 @@ from typing import Any
 
 from checker.model.describing.source_lines import LineTracer, PythonLine, checked_frames, is_checked_code
 from checker.model.forward import FORWARD
+from checker.model.network import segment_kind
 from checker.objects.ground.choices import NodeEvent
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.messages import unpack
@@ -47,7 +48,7 @@ def trace_lines(
         resumed = [frame for stack in _thread_stacks(node) for frame in stack]
         handle = partial(runner.driver.handle, node, event, unpack)
         tracer.has_crashed = lambda: node.crash_image is not None or node.memory.is_dead
-        tracer.run(handle, lambda: len(node.sends) + len(node.replies), resumed)
+        tracer.run(handle, partial(_count_messages, node), resumed)
         stacks = (*_thread_stacks(node), *_task_stacks(node))
         tracer.waits = tuple(PythonLine.of_stack(stack) for stack in stacks if stack)
         tracer.dead_tasks = tuple(survival_mark(task._exception) for task in _tasks(node) if task._log_traceback)
@@ -57,6 +58,11 @@ def trace_lines(
         _take_again(runner, before, after, act)
     finally:
         sys.settrace(outer)  # after an interruption, the guard puts *tracer* back
+
+
+def _count_messages(node: Node) -> int:
+    """Count what *node* has sent and answered in its step. A line that closes a connection sends no message."""
+    return len(node.replies) + sum(segment_kind(send.message) not in ("end", "reset") for send in node.sends)
 
 
 def _take_again(runner: ObjectRunner, before: History, after: History | None, act: Callable[..., None]) -> None:

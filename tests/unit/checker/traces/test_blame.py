@@ -177,6 +177,21 @@ def test_a_wrong_result_is_blamed_on_the_line_that_sent_it():
     assert [line.text for line in blamed_lines(trace)] == ["request.ok(7)"]
 
 
+def test_a_line_that_closes_a_connection_is_not_the_sender_of_a_result():
+    async def make(name, node):
+        await asyncio.get_running_loop().create_server(asyncio.Protocol, port=7000)
+
+    async def serve(_server, request):
+        transport, _ = await asyncio.get_running_loop().create_connection(asyncio.Protocol, "b", 7000)
+        request.ok(7)
+        transport.close()
+
+    service = Service(ObjectSystem(["a", "b"], make), UniqueIds(), start=serve, faults_at=[])
+    trace = check(service, network="tcp", strategy=Unbounded(runs=10, workers=1)).violations[0].trace
+
+    assert [line.text for line in blamed_lines(trace)] == ["request.ok(7)"]
+
+
 def test_a_wrong_result_quotes_only_its_sender_and_claims_no_cause():
     text = str(ids_report(Ids.stall))
 
