@@ -14,12 +14,14 @@ from checker.model.late_threads import restarts_for_threads
 from checker.model.system import Bounds
 from checker.objects.ground.installation import is_user_file
 from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.errors import ServerFailedError
 from checker.raft.adapter.inference.drafter import Drafter
 from checker.raft.adapter.inference.source import PROGRAM_HINTS, AdapterSource
 from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
 from checker.raft.drafting.hints import check_options, unused_hints
 
 _NO_ELECTION: Final = "no election was seen, so the role and the term are not guessed"
+_OWN_BUG: Final = "this exception needs no fault, so every test would meet it: fix it, and run `raftframe draft` again"
 _EARLY_COMMIT: Final = "`commit` rose before any follower had the entry: the field is wrong, or the Raft has a bug"
 
 
@@ -44,6 +46,10 @@ def draft_adapter(
     drafter = Drafter(source, progress)
     try:
         drafter.watch()
+    except ServerFailedError as error:
+        if "log" in source.fields:  # The election was complete, so `check` can show a trace with this draft.
+            propose(source.text())
+        return f"{error}\n{_OWN_BUG}"
     except CheckerError as error:
         unseen = f"\n{_NO_ELECTION}" * (drafter.has_started and not drafter.has_seen_election)
         raise UsageError(f"{error}{unseen}\n{source.guesses()}") from error

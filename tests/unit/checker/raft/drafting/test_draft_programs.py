@@ -34,6 +34,19 @@ def test_the_draft_of_a_command_line_runs_the_suite(call):
     assert "1 passed" in call("run", "portable/elections/bare_majority_of_five", "--system", "of_program.py:raft")[1]
 
 
+@pytest.mark.parametrize(("length", "has_draft"), [(0, False), (2, True)], ids=["in the election", "in a command"])
+def test_an_exception_of_the_raft_is_reported_in_place_of_missing_guesses(call, length, has_draft):
+    crash = f"            assert len(server.log) < {length} or b'append' not in data.lower()\n        except"
+    Path("node.py").write_text(NODE.replace("        except TimeoutError", f"{crash} TimeoutError"))
+    Path("hints.py").write_text("def command(s, number): s.server.propose(number)\n")
+
+    code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }", "--hints", "hints.py")
+
+    assert code == 1 and "raised AssertionError" in errors and "this exception needs no fault" in errors, errors
+    assert "MISSING" not in errors
+    assert ('"term": s.server.term' in output) == has_draft
+
+
 def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call):
     Path("node.py").write_text(NODE.replace("self.commit", "self.stable"))
     Path("ports.txt").write_text("8001 8002 8003 8004")
