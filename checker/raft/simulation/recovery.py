@@ -3,7 +3,7 @@
 1. A leader commits its log and leaves a joint configuration, although no client sends anything. A command would hide
    a leader that counts its replicas only when one arrives. Every member then applies all that is committed, and answers
    the requests that it has accepted. An error is an answer too.
-2. A command succeeds, and all members get the same log. No earlier request has waited for this command.
+2. A command succeeds, and all members get the same log and voters. No earlier request has waited for this command.
 3. Several reads succeed at the same time, at any member.
 4. A membership change succeeds. If a learner was asked to become a voter, the change is its promotion.
 5. The requests of this check get answers too.
@@ -44,7 +44,16 @@ from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.loops import LoopFinder
 from checker.raft.simulation.timing import TimeCheck, timed_seed
-from checker.raft.view import APPEND, CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, PRE_VOTE, ServerView
+from checker.raft.view import (
+    APPEND,
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    PRE_CANDIDATE,
+    PRE_VOTE,
+    ServerView,
+    configuration_with,
+)
 from checker.runs.moves import DELIVER
 from checker.runs.run import Run
 from checker.simulation.guide import Inconclusive, Stuck
@@ -59,7 +68,7 @@ HASTY_TURNS: Final = 2  # of each server without progress; few clusters recover 
 TERM_COUNTS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
 LEADERLESS, COMMIT, JOINT, COMMAND = "leader", "commit", "joint", "command"
-LOGS, READ, CHANGE = "logs", "read", "change"
+LOGS, VOTERS, READ, CHANGE = "logs", "voters", "read", "change"
 APPLY, ANSWER, TRANSFER, CAMPAIGN = "apply", "answer", "transfer", "campaign"
 REQUEST: Final = "request"
 DISRUPTION: Final = "undisturbed leader"
@@ -475,6 +484,11 @@ class RaftRecoveryCheck(Recovery):
                 return self._lack_of(server, LOGS, f"never commits the last entry of the leader {name}")
             if view.applied != led.applied:
                 return self._lack_of(server, LOGS, f"never applies what the leader {name} has applied")
+            # A Raft may show its voters only at the leader.
+            voters = [configuration_with(one.members, one.outgoing) for one in (view, led) if one.members]
+            if len({*voters}) > 1:
+                text = f"has the log of the leader {name}, but keeps the voters {voters[0]} in place of {voters[1]}"
+                return self._lack_of(server, VOTERS, text)
         return self._unmet_joint(leader)
 
     def _read(self) -> None:

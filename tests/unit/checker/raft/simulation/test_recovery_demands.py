@@ -6,6 +6,7 @@ import re
 import pytest
 from click.testing import CliRunner
 
+from benchmarks.killers.mutants.membership import KeepsATruncatedConfiguration
 from checker import ObjectSystem, RaftAdapter, Unbounded, check
 from checker.errors import UsageError
 from checker.raft.adapter import builtin
@@ -15,6 +16,7 @@ from checker.raft.simulation.recovery import RaftRecoveryCheck
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
 from examples import small_raft, threaded_raft
+from raftframe import Options
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
 from tests.unit.checker.raft.adapter import slow_rafts as rafts
@@ -243,3 +245,19 @@ def test_a_request_is_confirmed_although_the_leader_has_ignored_its_first_try(mo
     monkeypatch.setattr(RaftRecoveryCheck, "_request", second_try)
 
     assert recover_after_faults(small_raft.raft, 0)[0] is None
+
+
+undoes_changes = builtin.adapt(Options(membership=True))
+keeps_changes = builtin.adapt(Options(membership=True), mixin=KeepsATruncatedConfiguration)
+
+
+@pytest.mark.parametrize(("system", "verdict"), [("undoes_changes", "pass"), ("keeps_changes", "fail")])
+def test_servers_with_equal_logs_must_know_the_same_voters(tmp_path, system, verdict):
+    lines = "elect s1\nexchange\nisolate s1\nreconfigure remove s3 to s1\nelect s2\nexchange\nrecovers\n"
+    path = tmp_path / "voters.scenario"
+    path.write_text(f"scenario: voters\nformat: 3\nsystem: {__name__}:{system}\nservers: 3\n\n{lines}")
+
+    (result,) = run_file(path).instances
+
+    assert result.verdict == verdict
+    assert ("keeps the voters [s1 s2] in place of [s1 s2 s3]" in str(result.failures)) == (verdict == "fail")
