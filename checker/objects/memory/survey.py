@@ -27,7 +27,7 @@ HARMLESS_PACKAGES: Final = frozenset(
     | {"_pytest", "hypothesis", "mock", "numba", "pytest", "raftframe", "scenarios"}
 )
 # Their global variables are caches and counters too, and `control` would make each step slow.
-CACHING_PACKAGES: Final = frozenset({"apscheduler", "click", "regex", "rich", "sqlalchemy"})
+CACHING_PACKAGES: Final = frozenset({"apscheduler", "click", "fastapi", "regex", "rich", "sqlalchemy"})
 
 
 class Survey:
