@@ -21,6 +21,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
+from attrs import evolve
+
 from checker.model.determinism import second_process
 from checker.model.determinism.second_process import (
     SWITCH,
@@ -80,8 +82,9 @@ def _find_in_new_processes(system: System, steps: Sequence[RecordedStep], patien
     with _LOCK:
         for count, seed in enumerate(SEEDS, 1):
             if found := _shared(seed, system).compare(packs, patience_s):
-                if (place := _confirm(system, [one.packed for one in found], patience_s)) is not None:
-                    return found[place]
+                if confirmed := _confirm(system, [one.packed for one in found], patience_s):
+                    # The shared process has run other steps too, and may have iterated over other sets.
+                    return evolve(found[confirmed.place], set_lines=confirmed.set_lines)
                 # These differences must not hide others, so the later processes are compared with this one.
                 packs, has_differed = [pack(system, [step]) for step in steps], True
                 for one in _shared(seed, system).compare(packs, patience_s, len(steps)):
@@ -96,8 +99,8 @@ def _find_in_new_processes(system: System, steps: Sequence[RecordedStep], patien
     return None
 
 
-def _confirm(system: System, packs: list[bytes], patience_s: float) -> int | None:
-    """Return the index of a step on which new processes with different seeds disagree, or None."""
+def _confirm(system: System, packs: list[bytes], patience_s: float) -> Difference | None:
+    """Return a step on which new processes with different seeds disagree, or None."""
     for number, seed in enumerate(SEEDS):
         other = SecondProcess(seed, __name__)
         try:
@@ -106,7 +109,7 @@ def _confirm(system: System, packs: list[bytes], patience_s: float) -> int | Non
         finally:
             other.end()
         if number and disagreeing:
-            return disagreeing[0].place
+            return disagreeing[0]
         for one in disagreeing:  # the others are compared with the first
             packs[one.place] = one.packed
     return None

@@ -10,7 +10,7 @@ from attrs import evolve
 from checker.engine.discoveries import Discovery
 from checker.engine.layout import IMPOSSIBLE
 from checker.engine.tables.tables import Tables
-from checker.model.describing.step_differences import describe_result, explain_differences
+from checker.model.describing.step_differences import MAX_DIFFERENCES, describe_result, explain_differences
 from checker.model.determinism.second_process import (
     BEGIN,
     MAX_STEPS,
@@ -82,14 +82,18 @@ def rule_against(system: System, taken: RecordedStep, difference: Difference) ->
         if at_start := find_difference(system, [(actor, begun.state, BEGIN, begun)]):
             event, here, difference = BEGIN, begun, at_start
     does = "begins" if event is BEGIN else f"handles {describe_event(event)}"
-    reason = (
-        f"{actor} {does} differently in a process with another hash seed: "
-        f"{explain_differences(describe_result(system, here), difference.description, '{} here and {} there')}; "
-        "likely cause: iteration over a set, or hash() of text"
-    )
+    reason = f"{actor} {does} differently in a process with another hash seed"
+    if (described := describe_result(system, here)) != difference.description:  # It omits tasks and threads.
+        reason += f": {explain_differences(described, difference.description, '{} here and {} there')}"
+    places = " or ".join(difference.set_lines[:MAX_DIFFERENCES])
+    reason += f"; likely cause: iteration over a set{f' at {places}' if places else ', or hash() of text'}"
+    if event is BEGIN or places:
+        when = ", while the node is made" if event is BEGIN else ""
+        reason += f"{when}: iterate over sorted(...), so that a failure can be repeated"
+    else:
+        reason += f"; if a library does that harmlessly, {SWITCH}=off skips this test"
     if event is BEGIN:
-        return None, f"{reason}, while the node is made: iterate over sorted(...), so that a failure can be repeated"
-    reason += f"; if a library does that harmlessly, {SWITCH}=off skips this test"
+        return None, reason
     rule = StepRule(DETERMINISTIC_STEP, lambda *step: reason if step[:3] == taken[:3] else None)
     return rule, f"{reason}; no run to this step was found again, so the trace has no events"
 

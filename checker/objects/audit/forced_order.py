@@ -18,6 +18,8 @@ from pathlib import PurePath
 from types import CodeType, FrameType
 from typing import Any, Final
 
+from checker.model.describing.source_lines import PythonLine
+from checker.model.determinism.second_process import SET_LINES
 from checker.model.introspection import module_of_frame
 from checker.model.support.own_code import PACKAGES, package_of
 from checker.objects.ground.installation import is_library_file, is_user_file
@@ -77,6 +79,8 @@ class ForcedOrder:
         texts = [(self._text_of(member), member) for member in _ITERATORS[isinstance(members, set)](members)]
         if len(texts) < 2 or not any("'" in text for text, _ in texts):  # Numbers have one order in all processes.
             return None
+        if is_user_file(frame.f_code.co_filename):
+            SET_LINES[PythonLine.of(frame).place] = None
         is_descending = not is_library_file(frame.f_code.co_filename) and self._is_descending
         if is_descending is None:
             return None

@@ -138,3 +138,27 @@ def test_a_difference_says_so_if_no_run_to_its_step_is_found(monkeypatch):
 
     assert (failure.property, len(failure.schedule)) == (DETERMINISTIC_STEP, 0)
     assert failure.reason.endswith("no run to this step was found again, so the trace has no events")
+
+
+GREETER = """from checker import ObjectSystem
+
+class Greeter:
+    def __init__(self, name, node):
+        self.node, self.known = node, sorted({"x", "y"})
+
+    def greet(self):
+        for word in set("hello world".split()):
+            self.node.send("b", word)
+
+system = ObjectSystem(["a", "b"], Greeter, on_message=lambda *_: None, events={"greet": Greeter.greet})
+"""
+
+
+def test_the_report_names_the_line_that_iterates_over_a_set(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "greeter.py").write_text(GREETER)
+
+    report = check(importlib.import_module("greeter").system, bounds=Bounds({"greet": 1}))
+
+    (failure,) = report.violations
+    assert "iteration over a set at greeter.py:8: iterate over sorted(...)" in failure.reason
