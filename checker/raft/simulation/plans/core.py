@@ -65,14 +65,16 @@ EXTENSIONS: Final[Mapping[str, str]] = {
         snapshots/compacted_voter snapshots/snapshot_has_the_term_of_its_entry snapshots/late_snapshot_below_a_snapshot
         snapshots/snapshot_overtakes_the_acknowledgements snapshots/entries_behind_a_conflicting_snapshot
         snapshots/installed_snapshot_survives snapshots/snapshot_replaces_a_conflict
-        snapshots/follower_compacts_unacknowledged_entries snapshots/open_snapshot_meets_a_second_leadership""",
+        snapshots/follower_compacts_unacknowledged_entries snapshots/open_snapshot_meets_a_second_leadership
+        snapshots/replaced_entries_outlast_no_compaction""",
     "membership": """
         membership/cut_off_leader_cannot_shrink membership/change_waits_for_an_entry_of_the_term
         membership/removed_server_does_not_count membership/undone_change_elects_nobody
         membership/leader_restarts_while_it_leaves membership/addition_ends_with_a_snapshot
-        membership/addition_outlasts_a_restart membership/open_change_meets_a_second_leadership""",
+        membership/addition_outlasts_a_restart membership/open_change_meets_a_second_leadership
+        membership/open_change_stays_out_of_a_snapshot membership/snapshot_replaces_an_open_change""",
     "joint": "joint/new_voters_alone_commit_nothing joint/old_voters_alone_commit_nothing",
-    "learners": "learners/learner_does_not_count",
+    "learners": "learners/learner_does_not_count learners/snapshot_demotes_a_voter",
     "prevote": """
         prevote/prevotes_are_no_votes prevote/refusal_brings_a_later_term prevote/returning_server_does_not_disrupt""",
     "transfer": """
