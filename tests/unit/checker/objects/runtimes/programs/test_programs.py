@@ -63,6 +63,30 @@ def test_a_command_of_an_installed_package_is_a_program():
     assert printed[0].startswith("Running uvicorn")
 
 
+FASTAPI = """
+    import fastapi, httpx
+    app, answers = fastapi.FastAPI(), []
+
+    @app.get("/")
+    async def home():
+        return "hello"
+
+    async def ask():
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as client:
+            answers.append((await client.get("http://shop/")).json())
+"""
+
+
+def test_a_request_to_fastapi_changes_only_caches():
+    write(FASTAPI, "shop.py")
+    system = programs("uvicorn shop:app --http h11", events={"ask": lambda program: program.shop.ask()})
+
+    answers = [system.read(after(system, "ask", name=name), lambda program: program.shop.answers) for name in "ab"]
+
+    assert answers == [["hello"], ["hello"]]
+    assert "fastapi" not in str(system.not_explored())
+
+
 STORE = """
     import enum, dataclasses, collections, functools, typing
     class Role(enum.Enum):

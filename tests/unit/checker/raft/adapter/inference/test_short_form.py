@@ -195,7 +195,7 @@ main(*sys"""
 def test_an_address_in_a_schema_of_fastapi_is_no_nondeterminism(run, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "on")
     kind = type("ModelField", (), {"__module__": "fastapi._compat.v2"})
-    monkeypatch.setitem(sys.modules, "fastapi", library := ModuleType("fastapi"))  # the tests do not install it
+    monkeypatch.setitem(sys.modules, "fastapi", library := ModuleType("fastapi"))
     library.ModelField = kind
 
     code, text = run(edits=[("main(*sys", SCHEMA)])
