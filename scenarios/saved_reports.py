@@ -13,6 +13,7 @@ from typing import Final
 from checker.traces.files import write_file
 
 REPORTS: Final = Path("reports")
+_NOTICE: Final = "`raftframe check` may replace this file unless you edit or move it. Checksum: "
 
 
 def write_report(path: Path, text: str) -> None:
@@ -32,11 +33,16 @@ def is_saved_report(path: Path) -> bool:
     return last == _checksum_line(path, b"".join(lines))
 
 
+def without_checksum(text: str) -> str:
+    """Return the scenario *text* for a file of the user's own."""
+    return "".join(line for line in text.splitlines(keepends=True) if not line.startswith(f"# {_NOTICE}"))
+
+
 def scenarios_in(folder: Path) -> list[Path]:
     """Return the scenario files below *folder*, without the saved reports of its subfolders."""
     return sorted(path for path in folder.rglob("*.scenario") if path.parent == folder or not is_saved_report(path))
 
 
 def _checksum_line(path: Path, content: bytes) -> bytes:
-    text = f"`raftframe check` may replace this file unless you edit or move it. Checksum: {zlib.crc32(content):08x}"
+    text = f"{_NOTICE}{zlib.crc32(content):08x}"
     return (f"<!-- {text} -->\n" if path.suffix == ".html" else f"# {text}\n").encode()

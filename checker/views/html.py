@@ -36,8 +36,8 @@ MOST_LANDMARKS: Final = 6
 _SLOT: Final = re.compile(r"\{\{(\w+)\}\}")
 # Imported modules come first.
 _MODULES: Final = (
-    *("preact", "cluster", "run", "sentences", "folds", "calls"),
-    *("diagram", "steps", "commands", "source", "moment", "trace"),
+    *("preact", "cluster", "run", "sentences", "folds", "commands", "calls"),
+    *("diagram", "steps", "source", "moment", "trace"),
 )
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"\bexport ?(\{[^}]*\});\s*$")

@@ -24,6 +24,8 @@ of a log. So the size grows with what happens, not with the number of steps time
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
                 "marks": [T, ...], "outputs": [T, ...], "printed": [T, ...], "line": N,
+                "place": T,                    the user's line that has sent the message, as for an SQL statement
+                "handshake": true,             if the message only opens or closes a connection
                 "faults": [T, ...],            the marks of a crash or a failed write within the step, in words
                 "source": [[T, [[N, TEXT, T, [T, ...], [[T, STEP], ...]], ...]], ...],    each a `listings.Listing`
                 "unlisted": true,              if the run is too long to have the source of this step
@@ -168,6 +170,7 @@ class _Writer:
         """Return one step, without what is empty."""
         step = after.step
         assert step is not None  # only the initial state has none
+        message = None if step.message is None else self.sent.get(step.message)
         written: dict[str, object] = {
             "kind": step.kind.value,
             "text": self._event(step),
@@ -175,6 +178,8 @@ class _Writer:
             "message": None if step.message is None else self.messages.get(step.message),
             "sent": [self.messages[message.number] for message in step.sent],
             "lost": [self.messages[number] for number in step.lost if number in self.messages],
+            "place": self._text(message.place) if message and message.place else None,
+            "handshake": (message and message.is_connection_event) or None,
             "marks": self._all(exact_marks(step.marks)),
             "faults": self._all(plain_mark(mark) for mark in step.marks if mark in FAULT_MARKS),
             "outputs": self._all(step.outputs),

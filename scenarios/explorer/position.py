@@ -30,7 +30,7 @@ class Choice:
 
 @frozen
 class WaitingMessage:
-    """A message on its way to an actor. `status` says where it is, or why it cannot arrive.
+    """A message on its way to an actor. `status` says where it is, and `obstacle` why it cannot arrive now.
 
     `deliveries` has several choices if the target may react in several ways, and none if the message cannot arrive.
     """
@@ -42,6 +42,7 @@ class WaitingMessage:
     deliveries: tuple[Choice, ...] = ()
     faults: tuple[Choice, ...] = ()
     own: str = ""  # with the user's own fields, if `text` is only a view
+    obstacle: str = ""
 
 
 @frozen

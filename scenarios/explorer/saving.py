@@ -25,6 +25,7 @@ from scenarios.runner.files import load_to_run, run_loaded
 from scenarios.runner.importing import NEVER_REPLACED
 from scenarios.runner.results import InstanceResult
 from scenarios.runner.user_code import load_name, reference_for
+from scenarios.saved_reports import without_checksum
 from scenarios.session import ScenarioSession
 
 COMMANDS: Final = {".scenario": "raftframe run", ".py": "pytest", ".json": "raftframe show"}
@@ -60,7 +61,7 @@ def file_for(session: ScenarioSession, title: str, path: Path) -> SavedFile:
     """Return the file for *path* that ends in the state of *session*. Raise UsageError if the run is empty."""
     named = headers_of(session.setup, path)
     header = {"scenario": in_a_line(title), **{key: named[key] for key, _ in session.setup.references}}
-    text = with_headers(session.path, session.text, header)
+    text = with_headers(session.path, without_checksum(session.text), header)
     results = run_loaded(load_to_run(path.with_suffix(".scenario"), text=text)).instances
     if not results:
         raise UsageError("nothing has happened yet, so there is no run to save")

@@ -116,6 +116,7 @@ class ScenarioPosition:
             tuple(_choice(event) for event in own if event.verb == "deliver"),
             tuple(_choice(event) for event in own if event.verb in _FAULTS),
             "" if fields is None else fields.description().text,
+            self.session.cluster.obstacle(envelope) or "",
         )
 
     def broken(self) -> tuple[BrokenProperty, ...]:

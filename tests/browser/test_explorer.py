@@ -125,6 +125,7 @@ def test_no_key_or_click_is_lost_while_the_server_is_busy(
         page.get_by_title("crash s3").click()
         page.get_by_title("go back").click()
         page.get_by_title("timeout s3").click()
+        assert page.locator("body").get_attribute("aria-busy") == "true"
 
     wait_for_run(page, "timeout s1", "crash s2", "timeout s3")
     assert page.locator(".branches button").all_inner_texts() == ["or flush s1", "or crash s3"]
@@ -241,6 +242,16 @@ def test_three_servers_with_disks_fit_on_a_small_screen(open_page: Open, tmp_pat
     page.get_by_text("more without a visible effect").first.click()
     page.get_by_title("crash after write 2 at s1").click()
     wait_for_run(page, "timeout s1", "timeout s3", "crash after write 2 at s1")
+
+
+def test_the_lines_of_a_file_are_saved_under_its_title(open_page: Open, tmp_path: Path) -> None:
+    file = tmp_path / "a.scenario"
+    file.write_text("scenario: counterexample - a\nservers: 3\n\nexpect s1 is leader\n")
+    page = open_page(Explorer.of_file(ScenarioSession.open(file), None))
+
+    page.keyboard.press("s")
+
+    assert page.get_by_label("title").input_value() == "counterexample - a"
 
 
 def test_a_wrong_line_changes_nothing(open_page: Open, tmp_path: Path) -> None:

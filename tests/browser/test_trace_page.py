@@ -168,6 +168,36 @@ def test_a_click_on_a_call_shows_its_steps(show: Show, late_read: Trace) -> None
     assert accessibility_faults(page) == []
 
 
+def test_a_request_that_changes_no_field_shows_its_reply_and_its_line(show: Show, late_read: Trace) -> None:
+    """The statements of a database are such requests."""
+    steps = [
+        evolve(step, sent=tuple(evolve(one, place="models.py:12") for one in step.sent)) for step in late_read.steps
+    ]
+    page = show(evolve(late_read, steps=tuple(steps)))
+
+    page.locator("#step-11").click()
+
+    assert page.locator(".told").inner_text() == "no field changed; sends reply a → c1 ok id=1"
+    assert page.locator("#step-11:not(.quiet) .changes").inner_text() == "from models.py:12"
+
+
+def test_the_unexplained_call_of_a_long_run_is_on_the_screen(show: Show) -> None:
+    session = ScenarioSession.of_system("examples.primary_backup:stale_read")
+    calls = ["client c1 get x to a => ok"] * 30
+    for line in (*["tick b"] * 4, *calls, "client c2 put x 2 to b => ok", calls[0]):
+        session.execute(line)
+    trace = session.result().trace
+    assert trace is not None
+
+    page = show(trace)
+
+    box = page.locator("tr.unexplained").bounding_box()
+    assert box is not None and box["y"] + box["height"] < 700
+    page.get_by_text("20 earlier").click()
+    page.locator("#step-62[aria-selected=true]").wait_for()
+    assert page.locator(".calls .now a").first.inner_text() == "62"
+
+
 def test_the_live_region_says_what_a_step_did(show: Show) -> None:
     page = show(departing())
 

@@ -4,9 +4,10 @@
 
 import { html } from "./preact.js";
 import { classNames } from "./cluster.js";
+import { selectRow } from "./commands.js";
 
 const BAR = 16; // pixels across a lane
-const MOST_ROWS = 30; // the calls around the selected step
+const MOST_ROWS = 12; // the calls around the selected step
 const SIGNS = { ok: "✓", failed: "–", unknown: "?", open: "…" }; // so that outcomes can be told without colour
 
 const look = (call) => classNames("call", call.outcome, call.isUnexplained && "unexplained");
@@ -19,7 +20,7 @@ function CallBars({ run, x, y, height }) {
   return run.calls.map((call) => {
     const [start, bottom] = [y(call.first), y(call.last) + (call.isAbandoned ? -9 : 7)];
     const top = call.arrival === undefined ? bottom : y(call.arrival) - 7;
-    if (bottom < 0 || start > height) return null;
+    if (bottom < 0 || start > height || start === y(call.last)) return null; // the last: it is within one fold
     return html`<path class="request" d=${`M${x(call.lane)} ${start}V${Math.max(start, Math.min(top, bottom))}`} />
       ${top < bottom && html`<rect class=${look(call)} x=${x(call.lane) - BAR / 2} y=${top} width=${BAR}
         height=${bottom - top} rx="4" />`}`;
@@ -41,22 +42,26 @@ function Span({ run, call, share }) {
 function Calls({ run, number, select }) {
   if (run.calls.length === 0) return null;
   const begun = run.calls.filter((call) => call.first <= number).length;
-  const shown = run.calls.slice(0, Math.max(MOST_ROWS, begun + MOST_ROWS / 2)).slice(-MOST_ROWS);
+  const upTo = Math.min(run.calls.length, Math.max(MOST_ROWS, begun + MOST_ROWS / 2)), from = Math.max(0, upTo - MOST_ROWS);
+  const shown = run.calls.slice(from, upTo);
   const start = shown[0].first - 1, end = Math.max(...shown.flatMap(({ last, arrival = 0 }) => [last, arrival]));
   const share = (step) => (Math.min(step, end) - start) / (end - start);
   const current = callAt(run, number);
-  const link = (step) => html`<a href=${`#step=${step}`} onClick=${(event) => event.stopPropagation()}>${step}</a> `;
-  const row = (call) => html`<tr onClick=${() => select(call.first)}
+  const link = (step) => html`<a href=${`#step=${step}`}>${step}</a> `;
+  const row = (call) => html`<tr onClick=${selectRow(select, call.first)}
       class=${classNames(call === current && "now", call.isUnexplained && "unexplained")}>
     <td>${call.steps.map(link)}</td>
     <th scope="row"><span class="part">${run.lanes[call.lane]} </span>${call.operation}</th>
     <td class="answer">${call.isUnexplained ? "✗" : SIGNS[call.outcome]} ${call.result || "no reply"}
       ${call.isUnexplained && html` <b>unexplained</b>`}</td>
     <td class="span"><${Span} run=${run} call=${call} share=${share} /></td></tr>`;
+  const more = (count, when, next) => count > 0 && html`<tr>
+    <td colspan="4"><a href=${`#step=${next.first}`}>${count} ${when}</a></td></tr>`;
   const titles = ["steps", "call", "outcome", "when it can take effect"];
   return html`<table class="commands calls" aria-label="the calls of the clients">
     <thead><tr>${titles.map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>
-    <tbody>${shown.map(row)}</tbody></table>`;
+    <tbody>${more(from, "earlier", run.calls[from - 1])}${shown.map(row)}
+      ${more(run.calls.length - upTo, "later", run.calls[upTo])}</tbody></table>`;
 }
 
 export { CallBars, Calls, callAt };

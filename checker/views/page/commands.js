@@ -5,6 +5,9 @@ import { classNames } from "./cluster.js";
 
 const MOST_COMMANDS = 50; // the latest ones; an earlier step shows those before them
 
+/** Return the handler of a click on a row. It leaves a link alone, which a new drawing could point to another step. */
+const selectRow = (select, step) => (event) => event.target.closest("a") || select(step);
+
 function Changes({ run, changes }) {
   if (changes.length === 0) return html`<span class="nothing">nothing</span>`;
   return changes.map((texts) => texts.map(run.text)).map(([name, before, after]) => html`
@@ -27,7 +30,7 @@ function Commands({ run, number, actors, select }) {
   useLayoutEffect(() => { last.current?.scrollIntoView({ block: "nearest" }); }, [applied.length]);
   const row = ([step, index, client, command, answer, changes]) => html`
     <tr class=${classNames(step === number && "now")} ref=${index === applied.at(-1)[1] ? last : null}
-        onClick=${() => select(step)}>
+        onClick=${selectRow(select, step)}>
       <td><a href=${`#step=${step}`}>${step}</a></td>
       <th scope="row">${hasClients && html`<span class="part">${run.text(client)} </span>`}${run.text(command)}</th>
       <td class="answer">${run.text(answer)}</td>
@@ -45,4 +48,4 @@ function Commands({ run, number, actors, select }) {
       <tr><th scope="row">state of ${servers}</th><td>${state}</td></tr>`)}</tbody></table>`;
 }
 
-export { Commands };
+export { Commands, selectRow };

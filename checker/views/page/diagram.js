@@ -6,7 +6,7 @@ import { html } from "./preact.js";
 import { CallBars } from "./calls.js";
 import { classNames, roleClass } from "./cluster.js";
 import { isFold } from "./folds.js";
-import { faultOf, hasChanged } from "./run.js";
+import { faultOf, hasChanged, isQuiet } from "./run.js";
 
 const WIDTHS = { follower: 6, candidate: 12, leader: 20, down: 6 }; // so that roles can be told without colour
 const DOT = 4.5;
@@ -105,7 +105,7 @@ function Dot({ run, step, x, y, isBad }) {
 function Diagram({ run, rows, first, rowOf, selected, pitch, rowHeight, broken }) {
   const { x, y } = scales(first, pitch, rowHeight, rowOf);
   const steps = rows.filter((row) => !isFold(row) && row.first > 0).map((row) => row.first);
-  const isFaint = ({ ending }) => ending?.arrived && !hasChanged(run, ending.step);
+  const isFaint = ({ ending }) => ending?.arrived && isQuiet(run, ending.step);
   const isOn = ({ message, ending }) => message.sent === selected || ending?.step === selected;
   const arrows = visibleArrows(run, steps).sort((one, other) => isOn(one) - isOn(other)); // selected ones on top
   const size = { width: pitch * run.lanes.length, height: rows.length * rowHeight };

@@ -6,7 +6,7 @@
    If an application has failed, Raft's own messages are folded in a short run too, and the clients' steps stay.
    In the recovery phase of a stuck cluster, only the idle steps are folded. */
 
-import { eventOf, hasChanged } from "./run.js";
+import { eventOf, isQuiet } from "./run.js";
 
 const SCREENFUL = 34; // rows
 const SHORT_RUN = 60; // steps, which are never folded
@@ -28,8 +28,8 @@ function ranksOf(run, marked) {
     const isElected = roles.get(place + 1) === "leader" && !hasFailedApplication(run);
     if (isElected || step.faults || ["crash", "restart", "network"].includes(step.kind)) return 2;
     if (step.outputs || isRequest(run, step) || step.departure || ["pause", "resume"].includes(step.kind)) return CLIENTS;
-    if (roles.has(place + 1) || step.logs) return 4;
-    return hasChanged(run, place + 1) ? 5 : ROUTINE;
+    if (roles.has(place + 1) || step.logs || step.place !== undefined) return 4;
+    return isQuiet(run, place + 1) ? ROUTINE : 5;
   })];
   const hasLeadUp = run.violations.length > 0 && !hasFailedApplication(run);
   const leadUp = hasLeadUp ? Array.from({ length: LEAD_UP }, (_, back) => run.opens - back - 1) : [];

@@ -61,10 +61,11 @@ function Rest({ run, step }) {
     <${Pairs} rows=${rows} /></details>`;
 }
 
-function Legend({ hasLogs, hasDepartures, hasLandmarks }) {
+function Legend({ hasLogs, hasCalls, hasDepartures, hasLandmarks }) {
   return html`<p class="legend">
     ${hasLogs && html`<span><i class="solid">2</i> committed</span><span><i class="dashed">2</i> not committed</span>`}
-    <span>● state changed</span><span>○ nothing changed</span><span>✗ lost</span>
+    <span>● a field changed</span><span>○ none changed</span><span>✗ lost</span>
+    ${hasCalls && html`<span>┄ request in flight</span>`}
     ${hasDepartures && html`<span><b>≠</b> breaks a rule of the protocol</span>`}
     <span><kbd>↑</kbd> <kbd>↓</kbd> step</span>
     ${hasLandmarks && html`<span><kbd>n</kbd> <kbd>p</kbd> steps to look at first</span>`}
@@ -88,6 +89,7 @@ function Moment({ run, number, actors, varying, select, hasLandmarks, hasDepartu
   return html`<section class="moment" aria-label="the selected step">
     <h2>${verb && `${verb} `}${kind} ${rest}</h2>
     ${ownMessage && html`<p class="own-message">${ownMessage}</p>`}
+    ${step.place !== undefined && html`<p class="own-message">from ${run.text(step.place)}</p>`}
     ${step.faults && html`<p class="faults">
       ${run.lanes[step.actor]}, within this step: ${step.faults.map(run.text).join("; ")}</p>`}
     <p class="told">${number > 0 && tellStep(run, number, actors)}</p>
@@ -111,7 +113,8 @@ function Moment({ run, number, actors, varying, select, hasLandmarks, hasDepartu
       <summary>${hasLogs ? own.length > 0 ? "Other fields" : "All fields" : "Fields that never change"} <small>${folded.length}</small></summary>
       <${FieldTable} actors=${actors} names=${folded} /></details>`}
     ${run.about.length > 0 && html`<details><summary>About this run</summary><${Pairs} rows=${run.about} /></details>`}
-    <${Legend} hasLogs=${hasLogs} hasDepartures=${hasDepartures} hasLandmarks=${hasLandmarks} />
+    <${Legend} hasLogs=${hasLogs} hasCalls=${run.calls.length > 0} hasDepartures=${hasDepartures}
+      hasLandmarks=${hasLandmarks} />
   </section>`;
 }
 

@@ -128,6 +128,13 @@ function clusterAfter(run, number) {
 /** Check whether step *number* changed the state of an actor. */
 const hasChanged = (run, number) => Boolean(run.steps[number - 1][run.described ? "fields" : "changed"]);
 
+/** Check whether step *number* did nothing of interest. Unless a system describes its states, they may have parts that
+   no field shows, such as the tables of a database. So there a step counts also if it only sends something. */
+function isQuiet(run, number) {
+  const { sent, place, handshake } = run.steps[number - 1];
+  return !hasChanged(run, number) && (run.described || handshake || (!sent && place === undefined));
+}
+
 /** Return what has hit a node within step *number*: "crash", "I/O error", or undefined. */
 function faultOf(run, number) {
   const marks = (run.steps[number - 1]?.marks || []).map(run.text);
@@ -138,7 +145,7 @@ function faultOf(run, number) {
 function eventOf(run, number) {
   if (number === 0) return { verb: "", kind: "", rest: "initial state" };
   const step = run.steps[number - 1];
-  if (step.text !== undefined) return { verb: "", kind: "", rest: run.text(step.text) };
+  if (step.text !== undefined) return { verb: "", kind: "", rest: run.text(step.text).replace(" -> ", " → ") };
   return { ...messageLine(run, step.message), verb: step.kind === "deliver" ? "" : step.kind };
 }
 
@@ -147,4 +154,4 @@ const messageLine = (run, message) => {
   return { kind, rest: rest.replace(" -> ", " → ") };
 };
 
-export { clusterAfter, eventOf, faultOf, hasChanged, isOwn, messageLine, readRun };
+export { clusterAfter, eventOf, faultOf, hasChanged, isOwn, isQuiet, messageLine, readRun };

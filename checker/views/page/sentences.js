@@ -1,6 +1,6 @@
 /* Says in words what a step did: "s2 voted for s1, term 1". */
 
-import { eventOf, hasChanged, isOwn } from "./run.js";
+import { eventOf, hasChanged, isOwn, messageLine } from "./run.js";
 
 const SHORT = 40; // characters of a value in a sentence
 const VERBS = { role: "is", voted_for: "voted for", leader: "follows", commit: "committed up to" };
@@ -44,7 +44,11 @@ function tellStep(run, number, actors) {
   if (step.kind === "drop") return "the message is lost";
   if (step.kind === "duplicate") return "the message will arrive twice";
   if (step.kind === "note" || step.kind === "network") return eventOf(run, number).rest;
-  if (!hasChanged(run, number)) return "nothing changed";
+  if (!hasChanged(run, number)) {
+    if (run.described) return "nothing changed";
+    const [first, ...others] = (step.sent ?? []).map((message) => Object.values(messageLine(run, message)).join(" "));
+    return `no field changed${first ? `; sends ${first}` : ""}${others.length > 0 ? ` and ${others.length} more` : ""}`;
+  }
   const marks = (step.marks || []).map((mark) => run.text(mark).replaceAll("_", " "));
   return marks.length > 0 ? `${run.lanes[step.actor]} ${marks.join(", ")}` : "something changed that no field shows";
 }

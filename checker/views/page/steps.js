@@ -5,7 +5,7 @@ import { callAt } from "./calls.js";
 import { classNames, roleClass } from "./cluster.js";
 import { Diagram } from "./diagram.js";
 import { canFold, contentsOf, isFold, ranksOf, rowFinder, rowsOf } from "./folds.js";
-import { eventOf, faultOf, hasChanged } from "./run.js";
+import { eventOf, faultOf, isQuiet } from "./run.js";
 
 const SPARE = 4; // rows above and below the window
 const FEW_STEPS = 24; // they get higher rows
@@ -59,7 +59,7 @@ function Row({ run, step, top, letters, isSelected, isInCall, broken, departs, s
   const look = classNames("row", data.kind, isSelected && "selected", broken && "broken", departs && "departs",
     isInCall && "in-call",
     ["note", "network"].includes(data.kind) && data.actor === undefined && "heading",
-    data.message !== undefined && !hasChanged(run, step) && !broken && !fault && "quiet");
+    data.message !== undefined && isQuiet(run, step) && !broken && !fault && "quiet");
   return html`<div role="option" id=${`step-${step}`} class=${look} aria-selected=${String(isSelected)}
       aria-posinset=${step + 1} aria-setsize=${run.last + 1}
       style=${{ top }} onClick=${() => select(step)}>
@@ -67,6 +67,8 @@ function Row({ run, step, top, letters, isSelected, isInCall, broken, departs, s
     <span class="texts" title=${`${kind} ${rest}`.trim()}>
       <span class="event">${verb && html`<i>${verb} </i>`}${kind && html`<b>${kind}</b> `}${rest}</span>
       ${data.changes && html`<span class="changes">${fitting(data.changes.map(run.text), letters - (fault ? BADGE : 0))}</span>`}
+      ${run.hasChanges && !data.changes && data.place !== undefined && html`
+        <span class="changes">${fitting([`from ${run.text(data.place)}`], letters)}</span>`}
     </span>
     ${fault && html`<span class="fault" title=${data.faults.map(run.text).join("; ")}>${fault}</span>`}
     ${run.commands.length > 0 && data.outputs && html`<span class="answers">⇒ ${

@@ -31,7 +31,7 @@ function Message({ message, execute }) {
       <button type="button" data-choice data-drop=${drop && drop.line} title=${choice.line}
         class=${classNames("deliver", choice.is_violation && "violation")} onClick=${() => execute(choice.line)}>
         ${name}<span class="effect">${choice.effect}</span><${Departure} text=${choice.departure} /></button>`)
-    : html`<div class="deliver stuck">${name}</div>`;
+    : html`<div class="deliver stuck">${name}<span class="effect">${message.obstacle}</span></div>`;
   return html`<li class="message"><div class="deliveries">${deliveries}</div>
     ${message.faults.map((fault) => html`<button type="button" class="fault" title=${fault.line}
       aria-label=${`${SIGNS[fault.label] ?? ""} ${fault.line}`.trim()}

@@ -157,7 +157,7 @@ function Explorer({ first }) {
       <${OwnFields} actors=${view.actors} />
     </main>
     <div id="news" class="unseen" aria-live="polite">${describeStep(view, node)}</div>
-    ${panel === "save" && html`<${SaveDialog} first=${first} view=${view} close=${close} />`}
+    ${panel === "save" && html`<${SaveDialog} first=${first} view=${view} node=${node} close=${close} />`}
     ${panel === "help" && html`<${HelpDialog} close=${close} />`}`;
 }
 

@@ -57,8 +57,8 @@ function Dialog({ title, close, children }) {
 
 const focus = (element) => element && element.focus();
 
-function SaveDialog({ first, view, close }) {
-  const [broken] = view.broken;
+function SaveDialog({ first, view, node, close }) {
+  const [broken] = node.origin === "file" ? [] : view.broken; // the title of a counterexample has a meaning
   const [title, setTitle] = useState(broken ? `${broken.name} - ${broken.reason.split("\n")[0]}` : first.title);
   const [name, setName] = useState(view.file);
   const [file, setFile] = useState({});

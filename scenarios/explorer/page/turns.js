@@ -14,6 +14,7 @@ function inTurn(action) {
 
 async function act(action) {
   unfinished += 1;
+  document.body.ariaBusy = "true";
   isActing = true;
   try {
     const result = action();
@@ -27,6 +28,7 @@ async function act(action) {
 
 function finish() {
   unfinished -= 1;
+  if (unfinished === 0) document.body.ariaBusy = null;
   if (unfinished === 0 && waiting.length > 0) waiting.shift()();
 }
 

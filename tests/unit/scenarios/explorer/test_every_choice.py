@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -16,6 +15,7 @@ import pytest
 from checker.errors import UsageError
 from scenarios.explorer.explorer import Explorer
 from scenarios.explorer.server import ExplorerServer
+from scenarios.saved_reports import write_report
 from tests.unit.scenarios.commands.calling import Call
 from tests.unit.scenarios.commands.check.round_trips import run_test
 
@@ -168,6 +168,16 @@ def test_a_disconnect_names_its_peer_and_spares_idle_clients(explore: Any) -> No
     carry_out_every_choice(explorer, view["selected"])
 
 
+def test_a_message_that_cannot_arrive_says_why(explore: Any) -> None:
+    explorer = explore("--system store.py:fixed --network fifo")
+
+    a, *_ = execute(explorer, "client c1 get x via a", "client c1 get y via a")["actors"]
+
+    first, second = a["messages"]
+    assert (first["obstacle"], second["deliveries"]) == ("", ())
+    assert "get c1 -> a x id=1 comes first" in second["obstacle"]
+
+
 def test_a_choice_that_raises_is_marked_as_a_violation(explore: Any) -> None:
     Path("lock.py").write_text(Path("lock.py").read_text().replace("self.passes + 1", "1 / 0"))
 
@@ -213,12 +223,13 @@ def test_the_commands_lead_to_the_folder_of_the_opened_file(explore: Any, call: 
     explorer = explore(SUBJECTS["service"].flags)
     save(explorer, follow(explorer, SUBJECTS["service"].lines), "found.scenario")
     Path("my reports").mkdir()
-    shutil.move("found.scenario", "my reports")
+    write_report(Path("my reports/found.scenario"), Path("found.scenario").read_text().replace("store", "../store", 2))
     explorer = explore("'my reports/found.scenario'")
 
     scenario, test = (save(explorer, explorer.selected, name) for name in ("it's.scenario", "a run.py"))
 
     assert call(*shlex.split(scenario["command"])[1:])[0] == 1
+    assert "may replace this file" not in Path(scenario["path"]).read_text()
     ran = subprocess.run([sys.executable, "-m", *shlex.split(test["command"])], capture_output=True, text=True)
     assert "1 failed" in ran.stdout and "linearizable" in ran.stdout, ran.stdout
 
