@@ -51,9 +51,13 @@ def without_clock(state: object) -> object:
     return state if method is None else method(state)
 
 
+MAX_DELAY: Final = "max_delay_s"
+"""Also the name of a setting that replaces the argument. It reaches workers and saved counterexamples."""
+
+
 def read_max_delay(seconds: object) -> int | None:
     """Return the argument `max_delay_s` in milliseconds."""
-    return milliseconds_of("max_delay_s", seconds, "that a message or a pause may take")
+    return milliseconds_of(MAX_DELAY, seconds, "that a message or a pause may take")
 
 
 def milliseconds_of(argument: str, seconds: object, meaning: str) -> int | None:

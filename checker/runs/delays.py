@@ -84,6 +84,7 @@ class DelayBound:
     def __init__(self, run: BoundedRun, most_ms: int) -> None:
         rules, abilities = run.rules, abilities_of(run.rules.system)
         self._run, self.most_ms, self.now_ms = run, most_ms, 0
+        self.earlier_ms: list[int] = []  # the times at which the clock has stood
         self.is_cut_short = False  # a wait has ended before its time
         self._clock_s, self._idle_kinds = abilities._clock_s, abilities._idle_kinds
         self._periods_ms = abilities._tick_periods_ms or {}
@@ -148,6 +149,7 @@ class DelayBound:
         """Note that time has passed. Whatever is overdue by then was impossible."""
         run, before_ms = self._run, self.now_ms
         self.now_ms += duration_ms
+        self.earlier_ms += [before_ms] * bool(duration_ms)
         for packet in (*run.flight, *run.arrived):
             self._sent_ms.setdefault(packet, before_ms)
         run.forbid_duplicates(filter(self.has_expired, run.arrived))

@@ -57,7 +57,8 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
         names = [name for name in names if name != "clock"]
     if found.too_short_ms:
         seconds = f"{found.too_short_ms / 1000:g}"
-        yield f"needs a message or a pause of more than {seconds} s; if none takes so long: max_delay_s={seconds}"
+        ways = f"max_delay_s={seconds} or --max-delay {seconds}"
+        yield f"needs a message or a pause of more than {seconds} s; if none takes so long: {ways}"
     rows = FAULTS if trace.logs else {**FAULTS, **PLAIN_FAULTS}
     spendable = {*budgets.values()} - budgets_of(left_out(system))
     verb = "has" if found.is_cut_short or found.is_over_budget or found.is_unshrunk else "needs"

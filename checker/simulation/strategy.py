@@ -29,6 +29,7 @@ from checker.objects.world.network.packets import Segment
 from checker.runs.moves import LOCAL
 from checker.runs.run import MOST_MESSAGES as MOST_MESSAGES
 from checker.runs.run import Packet, Run
+from checker.simulation.expiries import ExpiryGuesses
 from checker.simulation.hints import Hints
 from checker.simulation.write_faults import WriteFaults
 
@@ -59,6 +60,7 @@ MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to
 OFF_RATE: Final = 0.35  # a budget of weight 1 is nearly off in a run
 DOMINANT_RATE: Final = 0.3  # one budget of a run outweighs all others
 ELAPSE_RATE: Final = 0.5  # time passes before a phase, a request or a round of ticks
+EXPIRY_RATE: Final = 0.5  # in a run with `max_delay_s`, it passes until a lease may have ended
 SLOW_RATE: Final = 0.7  # a background event of a slow actor lags behind
 PREPARATION_RATE: Final = 0.8  # the preparations of an event happen
 FOLLOW_UP_RATE: Final = 0.7  # the follow-up of an event happens at once
@@ -120,7 +122,7 @@ class RandomStrategy:
                 self.names.remove(name)
         # Only nodes with streams have that event.
         self._avoids_resets = SHORT_READ.name in run.rules.kinds and self.chance(PROCESS_FAULT_RATE)
-        self._socket_fault_rates = {name: choice(SOCKET_FAULT_RATES) for name in SOCKET_BUDGETS if name in self.names}
+        self.socket_fault_rates = {name: choice(SOCKET_FAULT_RATES) for name in SOCKET_BUDGETS if name in self.names}
         self.weights = list(accumulate(self._draw_weights()))
         self.old_rate = choice((0.05, 0.2, 0.4))
         self.complete_rate = choice((0.3, 0.7, 0.95))
@@ -161,10 +163,17 @@ class RandomStrategy:
             return rules.max_delay_ms * self.log_uniform(*PACE_IN_DELAYS)
         return self.log_uniform(*PACE_MS) if is_polled else 0.0
 
+    @cached_property
+    def _expiries(self) -> ExpiryGuesses | None:
+        """The guesses at which the waits of this run end, if it has a bound on delays."""
+        delays = self.run.delays
+        return ExpiryGuesses(self.run, delays) if delays and self.chance(EXPIRY_RATE) else None
+
     def pass_time(self) -> None:
         """Advance all clocks. A lease that the code polls has no timer, so it would never end otherwise."""
         if not self.has_own_clock and self._pace_ms and self.chance(ELAPSE_RATE):
-            self.run.set_environment(elapse_kind(math.ceil(self._pace_ms * (1 - self.random.random()))))
+            wait_ms = self._expiries.wait_ms() if self._expiries else self._pace_ms * (1 - self.random.random())
+            self.run.set_environment(elapse_kind(math.ceil(wait_ms)))
 
     def _draw_weights(self) -> list[float]:
         """Return a weight for each budget. Some are nearly off, and one may outweigh all others together."""
@@ -218,7 +227,7 @@ class RandomStrategy:
 
     def _announce_socket_faults(self, after: str = "") -> None:
         """Aim new faults at sockets. The event *after* lets the last ones take effect, before a crash hides them."""
-        for name, rate in self._socket_fault_rates.items():
+        for name, rate in self.socket_fault_rates.items():
             for actor in self.actors:
                 if self.chance(rate):
                     if after:
@@ -228,6 +237,9 @@ class RandomStrategy:
     def adjust_ending(self, ending: Any) -> Any:
         """Return the guide's random *ending* of the faults, or one that suits this run better."""
         return ending
+
+    def prefer_writes(self) -> None:
+        """Make most further requests writes, if it is known which ones are."""
 
     def finish(self) -> None:
         """Take the last moves of a run that no recovery check follows."""

@@ -19,6 +19,7 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
+from checker.model.environment import MAX_DELAY
 from checker.model.faults.without import WITHOUT, left_out, require_known, split_settings, without_setting
 from checker.model.faults.write_faults import SLOW_DISK
 from checker.model.late_threads import request_if_named
@@ -30,7 +31,14 @@ from checker.model.support.advice import phrase
 from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
-from scenarios.dialects import STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
+from scenarios.dialects import (
+    RAFT_ADAPTER,
+    STANDARD_DIALECT,
+    STANDARD_NAME,
+    dialect_reference,
+    imported,
+    is_instance_of,
+)
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance, LoadedFile
@@ -330,11 +338,26 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
             require_known(system, split_settings({name: text})[0], f"the setting {WITHOUT}")
             values[name] = text
             continue
+        if name == MAX_DELAY and name not in known:
+            values[name] = _max_delay_of(system, text)
+            continue
         if name not in known:
             way_out = did_you_mean(name, known) if known else "it declares none"
             raise UsageError(f"the system has no setting {name!r}; {way_out}")
         values[name] = _value_of(name, text, known[name])
     return values
+
+
+def _max_delay_of(system: System, text: str) -> object:
+    """Return the seconds in *text*, which the system checks. Raise UsageError if it can have no bound on delays."""
+    if is_instance_of(system, RAFT_ADAPTER):
+        raise UsageError(f"a Raft must be safe with any delay, and its adapter sets its timers: leave {MAX_DELAY} out")
+    if not hasattr(system, "_max_delay_ms"):
+        raise UsageError(f"{MAX_DELAY} needs a clock: wrap the system in a Service with tick_period_s")
+    try:
+        return float(text)
+    except ValueError:
+        return text
 
 
 def with_other_settings(instance: Instance, system: System) -> Iterator[Instance]:

@@ -122,6 +122,9 @@ class CheckOptions:
     with_faults: tuple[str, ...] = _flag(
         (), "--with NAME", SIZE, "Random simulation: add a media fault, such as wiped_disks.",
         searches=SearchKind.SAMPLED)
+    max_delay_s: str | None = _flag(
+        None, "--max-delay SECONDS", SIZE, "Random simulation: no message or pause takes longer, as leases need.",
+        searches=SearchKind.SAMPLED, sources=Source.SYSTEM)
     lost_disks: bool = _flag(
         False, "--lost-disks", SIZE, "Random simulation: wipe a follower's disk when all logs agree.",
         searches=SearchKind.SAMPLED, sources=Source.BUILT_IN)

@@ -17,6 +17,7 @@ from attrs import evolve, field, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.model.environment import MAX_DELAY
 from checker.model.faults.table import FAULTS_AND_DEMANDS
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -103,11 +104,12 @@ def _own(options: CheckOptions) -> Subject:
 
     assert options.reference is not None
     system = load_system(options.reference, options.servers)
+    bound = () if options.max_delay_s is None else ((MAX_DELAY, options.max_delay_s),)
     header = Header(
         system=options.reference,
         is_system_replaced=True,
         server_count=options.servers,
-        settings=(*setting_pairs(options.settings), *deadline_pairs(options.deadlines)),
+        settings=(*setting_pairs(options.settings), *deadline_pairs(options.deadlines), *bound),
         network=options.network,
         invariants=tuple(_invariants(options)),
         temporal=options.eventually,

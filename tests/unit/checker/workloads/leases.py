@@ -37,6 +37,22 @@ class Polled:
         return time.time() < self.expiry
 
 
+class Stamped(Polled):
+    """It stores when a lease has begun, so no variable has its end."""
+
+    began = 0
+
+    def receive(self, sender, _message):
+        if self.name != "a" or time.time() - self.began > 10:
+            self.began = time.time()
+            if self.name == "a":
+                self.send(sender, "grant")
+
+    @property
+    def holds(self):
+        return time.time() - self.began < self.hold_s
+
+
 class OnAsyncio:
     def __init__(self, name, node, hold_s):
         self.name, self.send, self.hold_s, self.holds = name, node.send, hold_s, False
@@ -75,12 +91,16 @@ def in_python(kind, hold_s, **arguments):
     return ObjectSystem(NAMES, make, kind.receive, events={"ask": kind.ask}, without=NO_CRASHES, **arguments)
 
 
+def program(hold_s=SAFE_S):
+    return PipeSystem([sys.executable, Path(__file__).with_name("piped_lease.py"), str(hold_s)])
+
+
 def piped(hold_s, **arguments):
-    program = PipeSystem([sys.executable, Path(__file__).with_name("piped_lease.py"), str(hold_s)])
-    return Service(program, timers=["tick"], tick_period_s=0.5, **arguments)
+    return Service(program(hold_s), timers=["tick"], tick_period_s=0.5, **arguments)
 
 
 unbounded = in_python(OnAsyncio, SAFE_S)
+served = Service(unbounded, timers=[])
 bounded = in_python(OnAsyncio, SAFE_S, max_delay_s=2)
 too_long = in_python(OnAsyncio, LONG_S, max_delay_s=2)
 

@@ -9,6 +9,7 @@ from functools import cache, partial
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, PipeSystem, Unbounded, UsageError, check
 from checker.errors import CannotCheckError
@@ -17,6 +18,7 @@ from checker.runs.run import Run
 from checker.simulation.guide import guide_of
 from checker.workloads import Service
 from scenarios import check_scenario
+from scenarios.cli import raftframe
 
 from . import leases
 from .leases import LONG_S, SAFE_S, one_counts, one_holder
@@ -32,7 +34,7 @@ def failure_of(name):
 
 
 def test_a_failure_says_how_long_a_delay_it_needs() -> None:
-    line = "needs a message or a pause of more than 6 s; if none takes so long: max_delay_s=6"
+    line = "needs a message or a pause of more than 6 s; if none takes so long: max_delay_s=6 or --max-delay 6"
 
     assert line in str(failure_of("unbounded"))  # b holds for 3 of the 10 seconds
 
@@ -242,3 +244,51 @@ def test_a_lease_needs_the_bound_and_its_twin_fails_within_it(make, prop, bound_
     assert late.too_short_ms >= 1000 * bound_s > buggy.too_short_ms
     assert report.verdict == "pass"
     assert f"no message or pause takes longer than {bound_s} s" in report.fault_model
+
+
+@pytest.mark.parametrize("kind", [leases.Polled, leases.Stamped])
+def test_a_polled_lease_that_is_a_little_too_long_fails(kind) -> None:
+    system = leases.in_python(kind, 8.05, max_delay_s=2)  # Both hold it for at most 50 ms.
+
+    report = check(system, properties=[one_holder], strategy=Unbounded(seed=1, runs=400, workers=1, shrink_time_s=0.1))
+
+    assert [one.property for one in report.violations] == ["one_holder"]
+
+
+def check_with_flag(system, seconds, *flags):
+    words = ["check", "--system", system, "--invariant", f"{leases.__name__}:one_holder", "--max-delay", seconds]
+    return CliRunner().invoke(raftframe, [*words, "--shrink-time", "1", *flags], catch_exceptions=False)
+
+
+@pytest.mark.parametrize("name", ["unbounded", "served"])
+def test_the_flag_bounds_delays(name, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    result = check_with_flag(f"{leases.__name__}:{name}", "2", "--runs", "15")
+
+    assert result.exit_code == 0, result.output
+    assert "no message or pause takes longer than 2 s" in " ".join(result.output.split())
+
+
+def test_the_flag_replaces_the_argument_and_is_saved(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    result = check_with_flag(f"{leases.__name__}:bounded", "9", "--runs", "300", "--write", "found.scenario")
+
+    assert result.exit_code == 1, result.output
+    assert "settings: max_delay_s=9\n" in Path("found.scenario").read_text()
+    with pytest.raises(AssertionError, match="both hold the lease"):
+        run_file(tmp_path / "found.scenario")
+
+
+@pytest.mark.parametrize(
+    ("system", "seconds", "error"),
+    [
+        (f"{leases.__name__}:unbounded", "soon", "max_delay_s is 'soon'; write the seconds"),
+        (f"{leases.__name__}:served", "0", "max_delay_s is 0.0; write the seconds"),
+        (f"{leases.__name__}:program", "2", "wrap the system in a Service with tick_period_s"),
+    ],
+)
+def test_a_wrong_flag_is_explained(system, seconds, error) -> None:
+    with pytest.raises(UsageError, match=error):
+        check_with_flag(system, seconds)
