@@ -23,6 +23,7 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.model.abilities import abilities_of
 from checker.model.determinism import second_process
 from checker.model.determinism.second_process import (
     SWITCH,
@@ -55,6 +56,11 @@ def _shared(seed: str, system: System) -> SecondProcess:
         _SHARED[seed] = SecondProcess(seed, __name__)
     _SHARED[seed].prepare(system)
     return _SHARED[seed]
+
+
+def comparable(system: System, steps: Sequence[RecordedStep]) -> list[RecordedStep]:
+    """Return the *steps* that run Python code. So the other processes need no real server."""
+    return [step for step in steps if step[0] not in abilities_of(system)._real_servers]
 
 
 def find_difference(system: System, steps: Sequence[RecordedStep], time_s: float | None = None) -> Difference | None:

@@ -23,7 +23,7 @@ from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import Step, System, as_result
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay
-from checker.search.hash_seeds import find_difference
+from checker.search.hash_seeds import comparable, find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
@@ -61,7 +61,7 @@ def sample_steps(report: Report, problem: SearchProblem) -> list[RecordedStep]:
             continue
         actor, value, event = tables.input_of(state, column)
         steps.append((tables.actors[actor], value, event, as_result(tables.rebuild_steps(number))))
-    return steps
+    return comparable(problem.space.system, steps)
 
 
 def _may_lack_outcomes(tables: Tables, number: int) -> bool:

@@ -10,6 +10,7 @@ from pkgutil import resolve_name
 from random import Random
 from typing import Any, Final, NamedTuple, TypeAlias
 
+from checker.model.abilities import abilities_of
 from checker.model.environment import is_environment
 from checker.runs.moves import COPY, ENVIRONMENT, SET, Move
 from checker.runs.replaying import repeat_move
@@ -18,6 +19,7 @@ from checker.search.facts import CoreCoverage
 from checker.simulation.guide import Guide
 from checker.simulation.quorums import QuorumStrategy
 from checker.simulation.shrink import Finding
+from checker.simulation.statements import StatementStrategy
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.timed import TimedStrategy
 from checker.simulation.variants import SimulationConfig, Variation
@@ -28,12 +30,14 @@ REUSE_RATE: Final = 0.8
 RECENT_VARIANTS: Final = 8
 FIRST_VARIANTS: Final = 64  # none of them is reused, so that a short search sees many
 RANDOM, TIMED, QUORUMS = "random events", "timed", "contested quorums"
+STATEMENTS: Final = "interrupted statements"
 CORE: Final = "core"  # the conformance scenarios with which the search of a Raft begins
 SCENARIOS: Final = "scenarios"  # the other ones
 SUITE_RUNNER: Final = "scenarios.raft.adapter.conformance"  # a module; `checker` has no language
 # These are shares of the events. Timed runs are slow, and seldom the first to find a bug of the corpus. They stay
 # because no other strategy keeps one fault up while all clocks agree.
 SHARES: Final = {RANDOM: 2, QUORUMS: 2, TIMED: 0.5}
+STATEMENTS_SHARE: Final = 12  # of a system with real servers, whose runs are few
 USUAL_EVENTS: Final = 100
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
 FIRST_RANDOM_RUNS: Final = 10  # they have the most kinds of faults, which a very short search needs first
@@ -119,13 +123,18 @@ class RunPortfolio:
         self._variants_made = 0
         self._shares, self._strategies = dict(SHARES), dict(_STRATEGIES)
         self._spent = dict.fromkeys(SHARES if len(config.space.system.actors) > 1 else [RANDOM], 0.0)
+        self._first_random_runs = FIRST_RANDOM_RUNS
+        if abilities_of(config.space.system)._real_servers:
+            self._shares[STATEMENTS], self._strategies[STATEMENTS] = STATEMENTS_SHARE, StatementStrategy
+            self._spent, self._first_random_runs = {STATEMENTS: 0.0} | self._spent, 1
 
     def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
         """Return the recipe of run *number*. The first run and the audited ones have the system as it was given.
 
         If the run *needs_recovery*, its strategy must allow a recovery check.
         """
-        name = RANDOM if number < FIRST_RANDOM_RUNS or is_audited else min(self._spent, key=self._spent.__getitem__)
+        is_random = number < self._first_random_runs or is_audited
+        name = RANDOM if is_random else min(self._spent, key=self._spent.__getitem__)
         self._spent[name] += USUAL_EVENTS / self._shares[name]
         if number == 0 or is_audited:
             return Recipe(name, Variation())

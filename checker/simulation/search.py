@@ -41,7 +41,7 @@ from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.counterexample import Draft, distinct, search_bounds
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
-from checker.search.hash_seeds import begin, find_difference
+from checker.search.hash_seeds import begin, comparable, find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.scope import with_original
@@ -393,7 +393,7 @@ class _UnboundedSearch:
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
-        steps = self._sampler.take_recorded() + self._rounds.steps
+        steps = comparable(self._system, self._sampler.take_recorded() + self._rounds.steps)
         if "not_compared" in self._comparison or self._differing or not steps:
             return
         self._alarm.end_s = math.inf

@@ -43,7 +43,7 @@ _EVENTS: Final = {
     "loop_turn": "{} resumes",
     "timer": "a timer fires at {}",
     "time_jump": "the clock of {} jumps ahead",
-    "fail_call": "an RPC fails at {}",
+    "fail_call": "a call fails at {}",
     "repair network": "the sockets of {} work again",
     **EVENT_WORDS,
 }

@@ -224,7 +224,9 @@ class ServiceWaits:
         """Yield `recovery_rounds` more times, each after `IDLE_ROUNDS`, unless the numbers in the nodes repeat."""
         clock, seen = self.clock, set[Hashable]()
         counters = partial(counters_in, self._run, has_floats=not clock.is_polled)
-        for number in range(0 if self._is_hasty or self._service.recovery_time_ms else self._service.recovery_rounds):
+        # The client of a real server counts its requests, so its numbers never repeat.
+        is_futile = self._is_hasty or self._service.recovery_time_ms or abilities_of(self._service)._real_servers
+        for number in range(0 if is_futile else self._service.recovery_rounds):
             if is_compared := number < ALWAYS_COMPARED or number.bit_count() == 1:
                 seen.add(counters())
             for _ in range(IDLE_ROUNDS):

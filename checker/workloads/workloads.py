@@ -144,8 +144,13 @@ class Workload:
         return False
 
     def problem_with(self, calls: Sequence[ClientCall], last: Operation) -> str | None:
-        """Return why no correct service has the history *calls*, or None. A call of *last* has just ended."""
-        raise NotImplementedError
+        """Return why no correct service has the history *calls*, or None. A call of *last* has just ended.
+
+        A call has the fields `client`, `operation` (a tuple of the name and the arguments), `answer`, and the positions
+        `called` and `returned`. The latter is None while its outcome is unknown. Calls that have failed are missing.
+        By default, every history is correct, so that only your own properties judge the service.
+        """
+        return None
 
     def disagreement(self, calls: Sequence[ClientCall], results: Mapping[str, Any]) -> str | None:
         """Return why the *results* of the last probe, by node, are not final yet, or None."""

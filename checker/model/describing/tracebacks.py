@@ -339,6 +339,8 @@ def _readable_parts(node: ast.AST) -> Iterator[ast.AST]:
 
 def _has_no_effect(node: ast.AST) -> bool:
     if isinstance(node, ast.Call):
+        if isinstance(node.func, ast.Attribute):  # as in nodes["db"].query(...), which can only read
+            return node.func.attr == "query" and isinstance(node.func.value, ast.Subscript)
         return isinstance(node.func, ast.Name) and node.func.id in _PURE_FUNCTIONS
     return not isinstance(node, ast.NamedExpr | ast.Await | ast.Yield | ast.YieldFrom)
 

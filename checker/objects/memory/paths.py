@@ -140,6 +140,14 @@ def slots_of(kind: type) -> tuple[str, ...]:
 
 
 @_cache_by_class
+def is_environment_class(kind: type) -> bool:
+    """Check whether *kind* has the mark `IS_ENVIRONMENT`. The `__getattr__` of a metaclass may answer any name."""
+    try:
+        return bool(type.__getattribute__(kind, "IS_ENVIRONMENT"))
+    except AttributeError:
+        return False
+
+
 def is_value_class(kind: type) -> bool:
     """Check whether objects of a class of the standard library are told apart by `==`.
 
@@ -199,7 +207,7 @@ def contents(
         left_out = {f".{name}" for name in ignored_names(type(thing), ignore)} if ignore else ()
         for name, part in _parts_with_data(thing):
             kind = type(part)
-            if name in left_out or getattr(kind, "IS_ENVIRONMENT", False) or kind.__module__.startswith(_NOT_CONTENTS):
+            if name in left_out or is_environment_class(kind) or kind.__module__.startswith(_NOT_CONTENTS):
                 continue
             if issubclass(kind, _SIMPLE) or is_value_class(kind):
                 text = "a time" if kind in INSTANTS else text_of(part)

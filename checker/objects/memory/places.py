@@ -43,7 +43,15 @@ from checker.objects.ground.values import ATOMS
 from checker.objects.memory.concurrency import UserCode, has_other_user_thread, used_as_values
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
-from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
+from checker.objects.memory.paths import (
+    has_dict,
+    identity,
+    is_environment_class,
+    is_python_class,
+    is_value_class,
+    slot_values,
+    slots_of,
+)
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock, put_slots
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
@@ -52,7 +60,13 @@ MAX_THINGS: Final = 200_000
 _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
-_MODEL_METADATA: Final = tuple(f"django.db.models.{name}" for name in ("fields", "manager", "options", "query_utils"))
+# The schema and the settings of an ORM change only their caches. Engines and sessions are in other modules.
+_MODEL_METADATA: Final = (
+    *(f"django.db.models.{name}" for name in ("fields", "manager", "options", "query_utils")),
+    *(f"sqlalchemy.orm.{name}" for name in ("attributes", "decl_api", "instrumentation", "mapper")),
+    "django.conf",
+    "sqlalchemy.sql.",
+)
 _ASYNCIO_DATA: Final = ("asyncio.locks", "asyncio.queues")
 # The C classes of these packages have holders, or are schemas, keys, patterns and codecs, which keep no data.
 _CONSTANT_PACKAGES: Final = sys.stdlib_module_names.union(
@@ -190,7 +204,7 @@ class PlaceFinder:
             self._wrapper(thing, links, way)
         elif kind in weakref.ProxyTypes:
             return
-        elif not is_value_class(kind) and not getattr(kind, "IS_ENVIRONMENT", False) and thing is not random._inst:
+        elif not is_value_class(kind) and not is_environment_class(kind) and thing is not random._inst:
             if kind is not socket.socket:
                 self.statics[identity(thing)] = Marker(way.text)
             self._push(kind, way)
@@ -278,7 +292,7 @@ class PlaceFinder:
         file = getattr(source, "__file__", None) if module != "__main__" and source is not None else "<string>"
         if issubclass(kind, threading.Thread) and is_user_file(file):
             self.code.thread_classes.add(kind.__name__)
-        if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
+        if not self.is_tracked(module, file) or is_environment_class(kind):
             self.foreign.add("Timer" if kind is threading.Timer else top_level(module))
             return
         own = Way(kind.__name__, is_ignored=way.is_ignored)

@@ -48,6 +48,7 @@ from checker.objects.memory.paths import (
     has_dict,
     identity,
     ignored_names,
+    is_environment_class,
     is_python_class,
     is_value_class,
     slot_values,
@@ -314,7 +315,7 @@ class Snapshotter(ForeignObjects):
         if is_value_class(kind):  # equal values can behave differently, as Decimal("1") and Decimal("1.0") do
             return self._value
         # The schema of a route of FastAPI never changes, but names its model by an address, which a replay changes.
-        if getattr(kind, "IS_ENVIRONMENT", False) or str(kind.__module__).startswith("fastapi._compat"):
+        if is_environment_class(kind) or str(kind.__module__).startswith("fastapi._compat"):
             return lambda _thing: self._out.append(kind)
         if issubclass(kind, weakref.ref) or kind in weakref.ProxyTypes:
             return self._weak

@@ -18,6 +18,7 @@ def install() -> None:
     """Add the hooks."""
     LIBRARY_HOOKS.add("psycopg", libpq.install_psycopg)
     LIBRARY_HOOKS.add("psycopg2", libpq.install_psycopg2)
+    LIBRARY_HOOKS.add("psycopg_pool.base", _install_pool)
     LIBRARY_HOOKS.add("asyncpg.connection", _install_asyncpg)
     LIBRARY_HOOKS.add("django.db.utils", _install_django)
     LIBRARY_HOOKS.add("redis.utils", _install_redis)
@@ -36,6 +37,16 @@ def _install_asyncpg(module: Any) -> None:
         return f"__asyncpg_{prefix}_{RUNNING.node.memory.statement_names:x}__"
 
     redirect(module.Connection._get_unique_id, next_name)
+
+
+def _install_pool(module: Any) -> None:
+    """Name the pools alike in all runs. The names of their threads come from a counter that those would share."""
+    make = module.BasePool.__init__
+
+    def make_named(pool: Any, *given: Any, name: str | None = None, **named: Any) -> None:
+        make(pool, *given, name=name or "pool", **named)
+
+    redirect_method(module.BasePool, "__init__", make_named)
 
 
 def _install_redis(module: Any) -> None:

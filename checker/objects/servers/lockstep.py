@@ -86,6 +86,7 @@ class RealSession(ABC):
         self.socket.settimeout(_PATIENCE_S)
         self.inbox = self.received = b""
         self.is_abandoned = self.has_ended = False  # by the client, and by the server
+        self.may_commit = False  # the input has come that its output `commit` has asked for
         self.deadline: float | None = None
 
     @abstractmethod
@@ -99,10 +100,6 @@ class RealSession(ABC):
     def is_busy(self) -> bool:
         """True if the server would not notice now that its client has gone."""
         return False
-
-    def commit(self) -> None:
-        """Handle the input `commit`."""
-        raise NotImplementedError
 
     def send(self, data: bytes) -> None:
         """Send *data* to the server, unless that has closed the connection."""
@@ -259,9 +256,7 @@ class RealServer(ABC):
         if given.session and (session := sessions.get(given.session)) is not None:
             session.inbox += given.data
             session.is_abandoned |= given.kind == "close"
-            if given.kind == "commit":
-                session.commit()
-                self._settle()
+            session.may_commit |= given.kind == "commit"
         self._run(given.now)
         return tuple(self._outputs), min(filter(None, (one.deadline for one in sessions.values())), default=None)
 

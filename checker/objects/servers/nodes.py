@@ -26,6 +26,7 @@ from checker.objects.world.network.sockets import DELAYED, Sockets, StreamEnd
 from checker.objects.world.node import Node
 
 _TIMER: Final = "a waiting request looks at the clock"
+AFTER_NEXT: Final = "after the next one"
 _LOSSES: Final = ("loses its unsaved writes", "has saved all writes", "loses its last request")
 
 
@@ -60,7 +61,10 @@ class AcceptedStream(StreamEnd):
         return bool(self.backlog)
 
     def read_or_delay(self, *, may_delay: bool) -> None:
-        if not (may_delay and self.backlog[-1].data and self.sockets.node.choices.decide(DELAYED, is_pause=True)):
+        """Also a connection that the client opens later can overtake a statement."""
+        label = self.backlog[-1].label
+        may_delay = not label.is_routine if label else may_delay and bool(self.backlog[-1].data)
+        if not (may_delay and self.sockets.node.choices.decide(DELAYED, is_pause=True)):
             self.read_delayed()
 
     def read_delayed(self) -> None:
@@ -132,7 +136,7 @@ class ServerProcess:
 
     def _commit(self, commit: PendingCommit) -> None:
         """Commit, or let a later statement do so first. A crash leaves the message in flight, but without effect."""
-        if commit in self.pending[:-1] and self.node.choices.decide("after the next one"):
+        if commit in self.pending[:-1] and self.node.choices.decide(AFTER_NEXT):
             self.pending.append(self.pending.pop(self.pending.index(commit)))
             self.node.sends.append(Send(self.node.name, commit))
         elif commit in self.pending:

@@ -34,7 +34,14 @@ _SETTINGS: Final = {
     "idle_session_timeout": "0",
     "dynamic_shared_memory_type": "mmap",
 }
-_DEFAULTS: Final = {"jit": "off", "shared_buffers": "16MB", "timezone": "UTC", "log_min_messages": "fatal"}
+_DEFAULTS: Final = {  # Most of these shorten the start, which each run repeats.
+    **dict.fromkeys(("jit", "huge_pages", "track_counts", "track_activities", "update_process_title"), "off"),
+    **dict.fromkeys(("max_wal_senders", "max_replication_slots", "max_worker_processes"), "0"),
+    "max_files_per_process": "64",
+    "shared_buffers": "4MB",
+    "timezone": "UTC",
+    "log_min_messages": "fatal",
+}
 _UUID_NAMES: Final = """
 SELECT oid < 10000, format('%s.%I', pronamespace::regnamespace, proname), proname FROM pg_proc
 WHERE proname IN ('gen_random_uuid', 'uuidv4', 'uuid_generate_v4') AND prosrc NOT LIKE 'SELECT%'"""
@@ -56,7 +63,10 @@ _REFUSED: Final = re.compile(
     r"|TABLESAMPLE|(?:TO|FROM)\s+PROGRAM(?=\s+')|CREATE\s+(?:DATABASE|SERVER|SUBSCRIPTION))\b",
     re.IGNORECASE,
 )
-_WRITES: Final = re.compile(r"(INSERT|UPDATE|DELETE|MERGE|WITH)\b|SELECT\b.*(\w\(| (?i:FOR) )")
+_PURE: Final = "COUNT|SUM|MIN|MAX|AVG|COALESCE|UPPER|LOWER|NOW|EXISTS|ANY|IN|AND|OR|NOT|ON|FROM|WHERE|SELECT"
+_WRITES: Final = re.compile(  # Any other function may write or lock.
+    rf"(?i)(INSERT|UPDATE|DELETE|MERGE|WITH|EXECUTE)\b|SELECT\b.*(\b(?!({_PURE})\b)\w+\"? ?\(| FOR )"
+)
 _ENDS_TRANSACTION: Final = re.compile(r"(?i);\s*(BEGIN|START|COMMIT|END|ROLLBACK|ABORT|PREPARE)\b")
 _LOOK_S: Final = 1.001  # between two looks of a waiting statement at the clock; `deadlock_timeout` is a second
 _ENCRYPTION: Final = (struct.pack("!i", 80877103), struct.pack("!i", 80877104))
@@ -253,6 +263,9 @@ class _PostgresSession(RealSession):
             self.deadline = self.deadline if self.deadline and self.deadline > now + 1e-4 else now + _LOOK_S
             return False
         self.deadline = None
+        if self.may_commit:
+            self._commit()
+            return True
         if self._take_answer():
             return True
         messages = [] if self.has_ended or self._held is not None else wire.split(self.inbox)[0]
@@ -299,7 +312,8 @@ class _PostgresSession(RealSession):
         self.asked_at = 1 + max(one.asked_at for one in self._server._clients)
         self.send(wire.join(request))
 
-    def commit(self) -> None:
+    def _commit(self) -> None:
+        self.may_commit = False
         self._send_request(wire.split(wire.hidden_statement("COMMIT"))[0])
 
     def _take_answer(self) -> bool:
@@ -311,7 +325,7 @@ class _PostgresSession(RealSession):
         if self._is_wrapped and not self.has_ended:
             self._is_wrapped, self._held = False, answer[:-1]
             if has_failed := self.status == b"E":
-                self.commit()
+                self._commit()
             else:
                 self.outputs.append(Output("commit", self.number))
             return has_failed

@@ -23,6 +23,8 @@ _ROUTINE: Final = re.compile(
     r"SHOW |DEALLOCATE |SELECT (pg_catalog\.version\(|current_schema\(|set_config\('TimeZone'|pg_advisory_unlock_all)"
     r"|SELECT .* FROM pg_type t|WITH RECURSIVE typeinfo_tree"
 )
+_QUALIFIER: Final = re.compile(r"'[^']*'|(\"\w+\")\.(?=\")")
+_COLUMNS: Final = re.compile(r"^(SELECT |INSERT INTO \S+ \()(.*?)(?= FROM |\) VALUES )")
 _EPOCH: Final = datetime.datetime(2000, 1, 1)
 
 
@@ -188,6 +190,15 @@ def is_routine(running: Iterable[SqlCall]) -> bool:
     return all(_ROUTINE.match(one.statement.sql) for one in running)
 
 
+def _short_sql(sql: str) -> str:
+    """Return *sql* for a report. A long one first loses the name of its only table before each column, then columns."""
+    if len(sql) > LONGEST_TEXT // 2 and len({*_QUALIFIER.findall(sql)} - {""}) == 1:
+        sql = _QUALIFIER.sub(lambda found: "" if found[1] else found[0], sql)
+    if len(sql) > LONGEST_TEXT:
+        sql = _COLUMNS.sub(lambda found: found[1] + shorten(found[2], LONGEST_TEXT // 4), sql, count=1)
+    return shorten(sql, LONGEST_TEXT)
+
+
 def request_label(data: bytes, statements: dict[str, SqlStatement]) -> Label | None:
     """Return the words for the *data* of a client, or None if that is only a part of a request."""
     messages, rest = split(data)
@@ -197,10 +208,7 @@ def request_label(data: bytes, statements: dict[str, SqlStatement]) -> Label | N
         running = [*executions(messages, statements)]
     except IndexError, struct.error:
         return None
-    texts = [
-        shorten(one.statement.sql, LONGEST_TEXT) + shorten(f" with {[*one.values]}") * bool(one.values)
-        for one in running
-    ]
+    texts = [_short_sql(one.statement.sql) + shorten(f" with {[*one.values]}") * bool(one.values) for one in running]
     kinds = {one.kind for one in messages}
     if messages[0].body.startswith(CANCEL) and b"" in kinds:
         return Label("cancel")

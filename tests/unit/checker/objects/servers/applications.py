@@ -1,5 +1,8 @@
 """Small applications on PostgreSQL. Each has a bug unless it is *careful*."""
 
+import asyncio
+from contextlib import suppress
+
 import asyncpg
 import psycopg
 import psycopg2
@@ -7,15 +10,17 @@ import sqlalchemy
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from checker import ObjectSystem, Postgres
-from checker.workloads import AtomicCounter, Service, UniqueIds
+from checker.workloads import AtomicCounter, JobQueue, Service, UniqueIds
 
 URL = "postgresql://postgres@localhost/postgres"
+ASYNCPG_ERRORS = OSError, asyncpg.PostgresError, asyncpg.InterfaceError
 DB = Postgres(
     """
     CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 0), (2, 0);
     CREATE TABLE ticket (id uuid PRIMARY KEY DEFAULT gen_random_uuid());
     CREATE TABLE doctor (name text, is_on_call bool); INSERT INTO doctor VALUES ('a', true), ('b', true);
-    CREATE TABLE receipt (key int PRIMARY KEY); CREATE TABLE orders (id int); CREATE TABLE outbox (id int)
+    CREATE TABLE receipt (key int PRIMARY KEY); CREATE TABLE orders (id int); CREATE TABLE outbox (id int);
+    CREATE TABLE queue (id serial, job int)
     """
 )
 
@@ -62,7 +67,7 @@ def write_skew(careful):
                 request.ok(request.id)
             finally:
                 connection.terminate()
-        except (OSError, asyncpg.PostgresError, asyncpg.InterfaceError) as error:
+        except ASYNCPG_ERRORS as error:
             request.unknown(type(error).__name__)
 
     return service(start, UniqueIds())
@@ -70,6 +75,10 @@ def write_skew(careful):
 
 def someone_is_on_call(nodes):
     assert nodes["db"].query("SELECT name FROM doctor WHERE is_on_call")
+
+
+def is_stocked(nodes):
+    assert nodes["db"].query("SELECT max(n) FROM stock") == [(1,)], "it is sold out"
 
 
 def double_charge(careful):
@@ -114,6 +123,42 @@ def lost_outbox_message(careful):
     return service(start, UniqueIds(), recovered=each_order_has_a_message)
 
 
+def skipped_outbox_message(careful):
+    """Its relay remembers the last id, although an earlier one can commit later."""
+
+    class Shop:
+        async def open(self):
+            self.pool = await asyncpg.create_pool(URL, min_size=0, max_size=3)
+            self.task = asyncio.create_task(self.relay())
+            return self
+
+        async def submit(self, job):
+            async with self.pool.acquire() as connection, connection.transaction():
+                await connection.execute("INSERT INTO queue (job) VALUES ($1)", job)
+
+        async def relay(self):
+            last = 0
+            while True:
+                with suppress(*ASYNCPG_ERRORS):
+                    for number, job in await self.pool.fetch("SELECT * FROM queue WHERE id > $1 ORDER BY id", last):
+                        await self.pool.execute("INSERT INTO outbox VALUES ($1)", job)
+                        await self.pool.execute("DELETE FROM queue WHERE id = $1", number)
+                        last = 0 if careful else number
+                await asyncio.sleep(1)
+
+        async def finished(self):
+            return [job for (job,) in await self.pool.fetch("TABLE outbox")]
+
+    async def start(shop, request):
+        try:
+            request.ok(await getattr(shop, request.name)(*request.args))
+        except ASYNCPG_ERRORS as error:
+            request.unknown(type(error).__name__)
+
+    return Service(ObjectSystem(["a"], lambda *_: Shop().open(), servers={"db": DB}), JobQueue(), start=start)
+
+
+skips_messages, relays_messages = skipped_outbox_message(False), skipped_outbox_message(True)
 loses_updates, keeps_updates = lost_update(False), lost_update(True)
 skews, serializes = write_skew(False), write_skew(True)
 charges_twice, charges_once = double_charge(False), double_charge(True)

@@ -8,11 +8,12 @@ import psycopg2
 import pytest
 import redis.asyncio
 
-from checker import ObjectSystem, Postgres, Redis
+from checker import ObjectSystem, Postgres, Redis, Unbounded, check
 from checker.errors import CannotCheckError
 from checker.model.system import Local
 
-from .applications import DB, URL
+from . import pools
+from .applications import DB, URL, is_stocked
 from .talking import Play
 
 pytestmark = pytest.mark.always  # The first test to run pays for the creation of the database.
@@ -70,6 +71,37 @@ def test_a_command_shows_its_words_and_its_line(program):
         places = {one.label.place for one in play.messages if one.label and one.to_server}
         assert f"test_clients.py:{program.__code__.co_firstlineno + 1}" in places
         assert not any("secret" in one.label.text for one in play.messages if one.label)
+
+
+def test_a_task_of_a_library_names_no_line_outside_of_its_step():
+    async def open_pool(results):
+        results.append(await pools.open_async_psycopg())
+
+    with Play(open_pool, DB) as play:
+        play.finish()
+
+        assert [one.label.place for one in play.messages if one.label and one.to_server] == [""]
+
+
+def test_a_statement_names_its_connection_if_there_are_several():
+    def connect_twice(_results):
+        with psycopg.connect(URL) as first, psycopg.connect(URL) as second:
+            second.execute("SELECT 1")
+            first.execute("SELECT 1")
+
+    with Play(connect_twice, DB) as play:
+        play.finish()
+
+        places = [one.label.place for one in play.messages if one.label and one.label.text == "SELECT 1"]
+        assert [place.partition(", ")[2] for place in places] == ["connection 1", "connection 0"]
+
+
+def test_a_failed_assertion_shows_the_rows_of_its_query():
+    system = ObjectSystem(["app"], lambda *_: None, servers={"db": DB})
+
+    report = check(system, properties=[is_stocked], strategy=Unbounded(runs=1))
+
+    assert "FROM stock') = [(0)]" in str(report)
 
 
 async def cancel_with_asyncpg(results):

@@ -4,6 +4,7 @@ import pytest
 
 from checker import Postgres
 from checker.errors import CannotCheckError
+from checker.objects.servers.postgres_wire import PostgresMessage
 
 from .applications import DB
 from .talking import Talk
@@ -29,6 +30,28 @@ def test_a_statement_and_its_commit_are_two_steps():
     assert talk.query("SELECT n FROM stock WHERE id = 1") == [(0,)]
     assert talk.give("commit", "a") == ["a: reply [(5,)]"]
     assert talk.query("SELECT n FROM stock WHERE id = 1") == [(5,)]
+
+
+@pytest.mark.parametrize(
+    ("sql", "writes"),
+    [
+        ("SELECT COUNT(*), sum(n) FROM stock WHERE (id IN (1, 2))", False),
+        ("select pg_advisory_xact_lock (1)", True),
+        ("SELECT n FROM stock FOR UPDATE", True),
+    ],
+)
+def test_only_a_select_that_may_write_or_lock_has_a_commit(sql, writes):
+    assert (Talk(DB).sql("a", sql) == ["a: commit"]) is writes
+
+
+def test_a_long_statement_keeps_its_table_and_its_condition():
+    columns = ", ".join(f'"stock"."n" AS "column_{number}"' for number in range(20))
+    sql = f"""SELECT {columns} FROM "stock" WHERE "stock"."id"::text = '"a"."b"' LIMIT 1"""
+
+    text = DB._label(bytes(PostgresMessage(b"Q", sql.encode() + b"\0")), None).text
+
+    assert text.startswith('SELECT "n" AS "column_0"')
+    assert text.endswith(""" FROM "stock" WHERE "id"::text = '"a"."b"' LIMIT 1""")
 
 
 def test_a_statement_that_fails_at_its_commit_reports_the_error():
