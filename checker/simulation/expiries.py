@@ -34,7 +34,7 @@ class ExpiryGuesses:
         """Return the time until a lease may just have ended."""
         run, now_ms = self._run, self._delays.now_ms
         read, nodes = state_reader(run.rules.system), run.rules.nodes if self._reads_nodes else ()
-        stored = [one for node in nodes for one in read(run.states[node], _deadlines_ms)]
+        stored: list[int] = [one for node in nodes for one in read(run.states[node], _deadlines_ms)]
         guessed = [begin_ms + self._length_ms - now_ms for begin_ms in (*self._delays.earlier_ms, now_ms)]
         return 1 + run.random.choice(stored or [one for one in guessed if one >= 0])
 

@@ -31,14 +31,7 @@ from checker.model.support.advice import phrase
 from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
-from scenarios.dialects import (
-    RAFT_ADAPTER,
-    STANDARD_DIALECT,
-    STANDARD_NAME,
-    dialect_reference,
-    imported,
-    is_instance_of,
-)
+from scenarios.dialects import STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance, LoadedFile
@@ -327,7 +320,7 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     """Return the values that have these *texts*, by their setting. Raise UsageError for an unknown one."""
     texts = tuple(texts)
     known = abilities_of(system).settings if texts else {}
-    values = {}
+    values: dict[str, Any] = {}
     for name, text in texts:
         if name not in known and name.endswith(DEADLINE_SUFFIX):
             if abilities_of(system).deadlines is None:
@@ -350,9 +343,9 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
 
 def _max_delay_of(system: System, text: str) -> object:
     """Return the seconds in *text*, which the system checks. Raise UsageError if it can have no bound on delays."""
-    if is_instance_of(system, RAFT_ADAPTER):
-        raise UsageError(f"a Raft must be safe with any delay, and its adapter sets its timers: leave {MAX_DELAY} out")
     if not hasattr(system, "_max_delay_ms"):
+        if dialect_reference(system) is not None:
+            raise UsageError(f"a {type(system).__name__} sets the timers of its nodes itself: leave {MAX_DELAY} out")
         raise UsageError(f"{MAX_DELAY} needs a clock: wrap the system in a Service with tick_period_s")
     try:
         return float(text)

@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
-from checker.model.faults.searched_events import REFUSE_CONNECT
 from checker.model.faults.table import DEMANDS, FAULTS, FAULTS_AND_DEMANDS, MEDIA_FAULTS
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import as_tuple
@@ -69,7 +68,8 @@ def split_settings(values: Mapping[str, Any]) -> tuple[frozenset[str], Mapping[s
 
 def require_known(system: System, names: Iterable[str], place: str) -> None:
     """Raise UsageError unless each of the *names*, which the user has written at *place*, means something."""
-    if unknown := sorted({*names} - FAULTS_AND_DEMANDS.keys() - FAULT_EVENTS.keys() - {REFUSE_CONNECT.budget}):
+    of_network = {*FAULT_EVENTS, "failed_calls"}  # Only some kinds of sockets have the latter.
+    if unknown := sorted({*names} - FAULTS_AND_DEMANDS.keys() - of_network):
         budgets = [*_budgets_of(system, is_deep=True)]
         for name in (name for name in unknown if name not in budgets):
             hint = did_you_mean(name, dict.fromkeys([*budgets, *FAULT_EVENTS, *FAULTS_AND_DEMANDS]))

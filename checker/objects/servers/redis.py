@@ -322,6 +322,6 @@ def _text(data: bytes) -> str:
     values, end = [], 0
     while end < len(data):
         value, end = _decode(data, end)
-        values.append(value)
+        values += [value] * (value != b"QUEUED" or end == len(data))  # The reply to EXEC says more.
     kind = "error" if _ErrorReply in map(type, values) else "reply"
     return shorten(f"{kind} {' + '.join(map(_word, values))}", LONGEST_TEXT)

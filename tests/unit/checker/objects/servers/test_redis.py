@@ -80,6 +80,16 @@ def test_a_query_cannot_write():
         Talk(CACHE).query("DEL", "greeting")
 
 
+def test_a_transaction_shows_only_its_results():
+    def transact(_results):
+        redis.Redis().pipeline().get("n").incr("n").execute()
+
+    with Play(transact, CACHE) as play:
+        play.finish()
+
+        assert play.texts == ["MULTI + GET n + INCRBY n 1 + EXEC", "reply OK + [nil, 1]"]
+
+
 def increment(results):
     results.append(redis.Redis().incrby("n", 3))
 
