@@ -1,0 +1,41 @@
+"""Usual glue for an application on a database is accepted."""
+
+from checker import ObjectSystem, Unbounded, check
+from checker.workloads import Service, Workload
+
+from .applications import Stock
+
+
+class Forwarding(type):
+    def __getattr__(cls, name):
+        return True if name.isupper() else type.__getattribute__(cls, name)
+
+
+class Actor(metaclass=Forwarding):
+    calls = 0
+
+
+def count(_node):
+    Actor.calls += 1
+
+
+def test_a_class_whose_metaclass_answers_any_name_belongs_to_each_node():
+    check(ObjectSystem(["a"], lambda *_: None, events={"count": count}), strategy=Unbounded(runs=2, workers=1))
+
+    assert Actor.calls == 0
+
+
+def test_the_caches_of_a_model_are_no_state_of_a_node():
+    system = ObjectSystem(["a"], lambda *_: None, events={"make": lambda _node: Stock(id=1)})
+
+    places = [place.way.text for place in system.runner.control.finder.places]
+
+    assert "Stock" in places
+    assert not [text for text in places if text.startswith("Stock.") and "_sa_class_manager" in text]
+
+
+def test_a_plain_workload_accepts_every_result():
+    system = ObjectSystem(["a"], lambda *_: None, without=["failed_calls"])
+    service = Service(system, Workload(["join ann", "leave ann"]), start=lambda _node, request: request.ok(request.id))
+
+    assert check(service, strategy=Unbounded(runs=5, workers=1)).verdict == "pass"
