@@ -126,7 +126,7 @@ def test_the_page_of_a_scenario_has_a_bar_for_each_call(call: Call) -> None:
     call("show", "it.scenario", "--format", "html", "-o", "it.html")
 
     data = json.loads(re.search(r'id="data"[^>]*>(.*?)</script>', Path("it.html").read_text(encoding="utf-8"), re.S)[1])
-    assert [(data["texts"][text], outcome, is_marked) for _, _, _, text, outcome, _, is_marked in data["calls"]] == [
+    assert [(data["texts"][text], outcome, is_marked) for *_, text, outcome, _, is_marked, _ in data["calls"]] == [
         ("get k", "failed", False),
         ("get k", "unknown", False),
         ("put k 5", "ok", False),
