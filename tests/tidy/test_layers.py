@@ -215,6 +215,7 @@ def test_modules_do_not_import_each_other_in_circles() -> None:
     assert not circles, circles
 
 
+@pytest.mark.always
 def test_no_module_reads_a_private_member_of_another_modules_system():
     """The members that any system may have are declared in `Abilities`, and read through `abilities_of`."""
     wrong = []
