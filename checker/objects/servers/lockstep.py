@@ -137,6 +137,7 @@ class RealServer(ABC):
             raise UsageError(f"port is {show(port)}; write a number from 1 to 65535")
         self._setup, self._port, self._program = setup, port, program
         self._config = {str(name).lower(): str(value) for name, value in (config or {}).items()}
+        self._environment: dict[str, str] = {}  # what a kind of server adds to it
         self._first = ServerMoment(None, Input(START, "crash"))
         self._moments = weakref.WeakValueDictionary[str, ServerMoment]()
         self._recent = deque[ServerMoment](maxlen=_KEPT_MOMENTS)
@@ -309,10 +310,15 @@ class RealServer(ABC):
         weakref.finalize(self, _end, self._owner, self._keeper, self._sessions)
         _KEEPERS.add(self._keeper)
         self._folder = Path(self._answer())
-        for name, data in {"clock": b"", "faketime.so": faketime}.items():
-            with (self._folder / name).open("xb") as file:
-                os.fchmod(file.fileno(), 0o644)
-                file.write(data)
+        self._write("clock", b"")
+        self._write("faketime.so", faketime)
+
+    def _write(self, name: str, data: bytes) -> Path:
+        """Return a new file in the private folder, which the server's user may read and run."""
+        with (path := self._folder / name).open("xb") as file:
+            os.fchmod(file.fileno(), 0o755)
+            file.write(data)
+        return path
 
     def _call(self, method: str, *arguments: object) -> Any:
         assert self._keeper.stdin is not None, "it is a pipe"
@@ -342,6 +348,7 @@ class RealServer(ABC):
             **dict.fromkeys(("FAKETIME_NO_CACHE", "FAKETIME_DONT_FAKE_MONOTONIC", "NO_FAKE_STAT"), "1"),
             "DONT_FAKE_MONOTONIC": "1",
             "TZ": "UTC",
+            **self._environment,
         }
         self._pid: int = self._call("start", self._command(), environment, self._template)
         self._close_sessions()

@@ -121,7 +121,11 @@ class Redis(RealServer):
         return [str(self._program), *(word for name, value in _SETTINGS.items() for word in (f"--{name}", value))]
 
     def _create(self) -> None:
-        self._program = REDIS.require(self._program)
+        self._program = program = REDIS.require(self._program)
+        # Valkey adds the processor's real counter to the time of day, unless it misses this flag of the processor.
+        if b"constant_tsc" in (code := program.read_bytes()):
+            self._program = self._write(program.name, code.replace(b"constant_tsc", b"constant_off"))
+            self._environment["LD_LIBRARY_PATH"] = str(program.resolve().parent.with_name("lib"))
         self._launch()
         self._run_setup(
             lambda text: [self._ask(*words) for words in map(shlex.split, text.splitlines()) if words],

@@ -30,6 +30,10 @@ def test_a_key_expires_on_the_clock_of_the_node():
     assert (before, talk.query("GET", "lock")) == (b"a", None)
 
 
+def test_the_clock_stands_still_within_a_request():
+    assert Talk(CACHE).command("a", "TIME") == ["a: reply [1000000000, 1]"]
+
+
 def test_a_blocking_command_ends_by_a_push_or_at_its_deadline():
     talk = Talk(CACHE)
 
