@@ -208,13 +208,17 @@ def request_label(data: bytes, statements: dict[str, SqlStatement]) -> Label | N
         running = [*executions(messages, statements)]
     except IndexError, struct.error:
         return None
-    texts = [_short_sql(one.statement.sql) + shorten(f" with {[*one.values]}") * bool(one.values) for one in running]
+    texts = [
+        (_short_sql(one.statement.sql) or "EMPTY") + shorten(f" with {[*one.values]}") * bool(one.values)
+        for one in running
+    ]
     kinds = {one.kind for one in messages}
     if messages[0].body.startswith(CANCEL) and b"" in kinds:
         return Label("cancel")
     if not texts and (others := kinds & {b"E", b"d", b"c"}):
         return Label("fetch" if b"E" in others else "copy")
-    text = " + ".join(texts) or ("login" if b"" in kinds else "logout" if b"X" in kinds else "prepare")
+    prepared = " ".join(["prepare", *(_short_sql(plain_sql(one.texts[1])) for one in messages if one.kind == b"P")])
+    text = " + ".join(texts) or ("login" if b"" in kinds else "logout" if b"X" in kinds else prepared.rstrip())
     return Label(shorten(text, 2 * LONGEST_TEXT), is_routine(running))
 
 

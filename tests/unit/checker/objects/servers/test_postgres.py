@@ -54,6 +54,13 @@ def test_a_long_statement_keeps_its_table_and_its_condition():
     assert text.endswith(""" FROM "stock" WHERE "id"::text = '"a"."b"' LIMIT 1""")
 
 
+@pytest.mark.parametrize(
+    ("kind", "body", "text"), [(b"P", b"\0select 1\0\0\0", "prepare SELECT 1"), (b"Q", b"\0", "EMPTY")]
+)
+def test_a_request_that_runs_nothing_has_words_too(kind, body, text):
+    assert DB._label(bytes(PostgresMessage(kind, body)), None).text == text
+
+
 def test_a_statement_that_fails_at_its_commit_reports_the_error():
     talk = Talk(DB)
     talk.sql("a", "CREATE TABLE t (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
