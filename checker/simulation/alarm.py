@@ -15,7 +15,7 @@ from checker.engine.search_clock import SearchClock
 from checker.model.introspection import is_main_thread
 from checker.model.live import TimeIsUp
 from checker.model.step_runner import NOT_USER_CODE
-from checker.model.support.own_code import ROOT
+from checker.model.support.own_code import shipped_folders
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.raw_memory import raise_in_thread
 from checker.objects.world.guard import GUARD
@@ -23,7 +23,7 @@ from checker.objects.world.guard import GUARD
 LOOK_EVERY_S: Final = 0.02
 MOST_LOOKS: Final = 3_000  # each takes the interpreter's lock, and a minute of them tells enough
 _SIGNAL: Final[int | None] = getattr(signal, "SIGURG", None)  # few programs use it; Windows has none
-_PIPES, _OBJECTS = (str(ROOT / "checker" / name) for name in ("pipes", "objects"))
+_PIPES, _OBJECTS = shipped_folders("checker/pipes"), shipped_folders("checker/objects")
 PROGRAM, OBJECTS, OURS = "the program behind the pipe", "running and saving the objects", "the search itself"
 _acquire, _release = C_METHODS[_thread.LockType]["acquire"], C_METHODS[_thread.LockType]["release"]
 

@@ -28,9 +28,9 @@ from checker.model.describing.statements import (
 from checker.model.describing.unreadable import message_of, read_in_time
 from checker.model.introspection import frames_from, module_of_frame
 from checker.model.sentences import condition_for
-from checker.model.support.own_code import ROOT, package_of, top_level
+from checker.model.support.own_code import package_of, shipped_folders, top_level
 
-OUR_FOLDERS: Final = tuple(f"{ROOT / name}/" for name in ("checker", "raftframe", "scenarios"))
+OUR_FOLDERS: Final = shipped_folders("checker", "raftframe", "scenarios")
 MOST_FRAMES: Final = 30  # a recursion has a thousand
 MOST_CAUSES: Final = 3
 MOST_VALUES: Final = 8

@@ -23,7 +23,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final
 
-from checker.model.support.own_code import PACKAGES, ROOT
+from checker.model.support.own_code import PACKAGES, shipped_folders
 
 PUBLIC: Final = "RAFTFRAME_PUBLIC"  # environment variable: the names of variables that are no secrets
 _NAME_OF_SECRET: Final = re.compile(r"(?i).*(secret|passw|credential|token$|key$|(^|_)(pass|pin|auth)$|_pwd$)")
@@ -33,7 +33,7 @@ _NAME_OF_SETTING: Final = re.compile(
 _OWN_PREFIXES: Final = ("RAFTFRAME_", "RAY_", "PYTEST_")  # raftframe needs their real values
 _SHORTEST: Final = 6  # Shorter values, such as `false` or `3600`, are settings under any name.
 _NUMBER: Final = re.compile(r"-?[0-9]+(\.[0-9]+)?")
-_NOT_THE_USERS: Final = (str(Path(os.__file__).parent), *(f"{ROOT / name}{os.sep}" for name in PACKAGES))
+_NOT_THE_USERS: Final = (str(Path(os.__file__).parent), *shipped_folders(*PACKAGES))
 _PASSWORD: Final = re.compile(r"(?i)(?://[^\s/:@]*:(?=[^\s/]*@)|(?:password|secret|token)=)([^\s/]+(?=@)|[^\s&;]+)")
 _PLAIN_WORD: Final = re.compile(r"[0-9]+|[A-Za-z][a-z]+([A-Z][a-z]+)+")
 _RANDOM_WORD: Final = re.compile(r"\w{16}|(?=\w{8}).*([0-9][A-Za-z]+[0-9]+[A-Za-z]|[A-Za-z][0-9]+[A-Za-z]+[0-9])")

@@ -19,10 +19,15 @@ Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
 ROOT: Final = Path(__file__).resolve().parents[3]
 PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
 _LINKS: Final = [Path(entry).absolute() for entry in sys.path if entry and os.path.realpath(entry) == str(ROOT)]
-_FOLDERS: Final = {
-    package: tuple({f"{root / package}{os.sep}" for root in (ROOT, Path(__file__).parents[3], *_LINKS)})
-    for package in PACKAGES
-}
+_ROOTS: Final = ROOT, Path(__file__).parents[3], *_LINKS
+
+
+def shipped_folders(*names: str) -> tuple[str, ...]:
+    """Return each path by which code can name these folders of raftframe. A symbolic link may lead to them."""
+    return tuple(sorted({f"{root / name}{os.sep}" for root in _ROOTS for name in names}))
+
+
+_FOLDERS: Final = {package: shipped_folders(package) for package in PACKAGES}
 
 
 def top_level(module: object) -> str:

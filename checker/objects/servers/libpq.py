@@ -110,11 +110,11 @@ class Bridge:
             if data := self.pair.take():
                 self.link.sendall(data)
             if reads:
-                self.pair.give(self.link.recv(_CHUNK))
+                self._give(self.link.recv(_CHUNK))
         except OSError as error:
             if error.errno in (None, errno.EAGAIN):
                 raise TimeoutError from None
-            self.pair.give(b"")
+            self._give(b"")
 
     async def open_async(self) -> None:
         """Connect the `link` of asyncio."""
@@ -127,9 +127,14 @@ class Bridge:
         writer.write(self.pair.take())
         try:
             if reads:
-                self.pair.give(await reader.read(_CHUNK))
+                self._give(await reader.read(_CHUNK))
         except OSError:
-            self.pair.give(b"")
+            self._give(b"")
+
+    def _give(self, data: bytes) -> None:
+        self.pair.give(data)
+        if not data:  # libpq closes a broken socket itself, so its clients need not.
+            self.close()
 
     def close(self) -> None:
         """Close the `link`."""

@@ -1,6 +1,10 @@
 """Usual glue for an application on a database is accepted."""
 
+import subprocess
+import sys
+
 from checker import ObjectSystem, Unbounded, check
+from checker.model.support.own_code import ROOT
 from checker.workloads import Service, Workload
 
 from .applications import Stock
@@ -39,3 +43,14 @@ def test_a_plain_workload_accepts_every_result():
     service = Service(system, Workload(["join ann", "leave ann"]), start=lambda _node, request: request.ok(request.id))
 
     assert check(service, strategy=Unbounded(runs=5, workers=1)).verdict == "pass"
+
+
+def test_a_symbolic_link_to_raftframe_makes_none_of_its_lines_the_users(tmp_path):
+    (tmp_path / "link").symlink_to(ROOT)
+    code = "from checker.model.describing import tracebacks as t; assert t.__file__.startswith(t.OUR_FOLDERS)"
+
+    done = subprocess.run(
+        [sys.executable, "-c", f"import sys; sys.path.insert(0, 'link'); {code}"], cwd=tmp_path, check=False
+    )
+
+    assert done.returncode == 0
