@@ -6,6 +6,7 @@ where there are no bounds.
 
 from __future__ import annotations
 
+import math
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
@@ -19,7 +20,7 @@ from checker.model.support.advice import phrase
 from checker.model.support.grouping import grouped
 from checker.model.system_info import NOT_POSSIBLE
 from checker.runs import RECOVERS
-from checker.search.counterexample import Counterexample
+from checker.search.counterexample import ConformanceFailure, Counterexample
 from checker.search.facts import (
     CLIENT_ANSWERS,
     VACUOUS,
@@ -161,7 +162,9 @@ def summary(report: ReportFacts, bounds: str) -> str:
     if sampling is not None and len(report.violations) > 1:
         return f"{len(report.violations)} findings in {counted(sampling.runs, 'run')} of random simulation"
     if sampling is not None and (report.violations or report.reached):
-        return f"found by random simulation, after {counted(sampling.runs, 'run')}; seed {sampling.seed} repeats it"
+        is_of_suite = any(isinstance(found, ConformanceFailure) for found in report.violations)
+        finder = "the conformance suite" if is_of_suite else "random simulation"
+        return f"found by {finder}, after {counted(sampling.runs, 'run')}; seed {sampling.seed} repeats it"
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
@@ -432,10 +435,21 @@ def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str) -> 
     if sampling.shortfall is Shortfall.UNMEASURED_DEADLINE:
         needs = "each needs a clock and three voters, and step_down the feature check_quorum"
         return f"{more_time}, or remove a deadline that cannot be measured: {needs}"
+    if "max_time_s" in report.limits_hit and 0 < (done := _share_of_a_pass(sampling)) < 1:
+        more_time += f"; a pass needs about {10 * math.ceil(report.seconds / done / 10)} s"
     if sampling.slowest is None:
         return more_time
     rate, (place, share) = sampling.events / report.seconds if report.seconds else 0, sampling.slowest
     return f"{more_time}; it was slow, at {rate:,.0f} events a second, and {place} took {share:.0%} of the time"
+
+
+def _share_of_a_pass(sampling: Sampling) -> float:
+    """Return how far the runs have come with the demand of a pass that they are furthest from."""
+    shares = [sampling.coverage[name] / least for name, least in sampling.least_coverage.items()]
+    shares = shares or [sampling.runs / sampling.least_runs]
+    return min(
+        [*shares, sampling.core.ended / sampling.core.plans] if sampling.core and sampling.core.plans else shares
+    )
 
 
 def _wrapped(title: str, names: list[str]) -> Iterator[str]:

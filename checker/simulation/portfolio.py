@@ -117,6 +117,8 @@ class Recipe(NamedTuple):
 class RunPortfolio:
     """The strategies of the worker with *seed*. Each run goes to the one that is furthest below its share."""
 
+    lacks_coverage = False  # The runs have not reached the `least_coverage` of a pass. The sampler sets this.
+
     def __init__(self, config: SimulationConfig, guide: Guide, seed: int) -> None:
         self.choices, self.guide, self.seed = config.choices(), guide, seed
         self._recent: deque[Variation] = deque(maxlen=RECENT_VARIANTS)

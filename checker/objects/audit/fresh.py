@@ -145,7 +145,8 @@ def start(answer: Callable[..., Any], prepare: Callable[[Any], object] = bool) -
     while len(_LIVING) >= MAX_LIVING:
         if (old := _LIVING.popleft()()) is not None:
             old.end_reason = (
-                f"only the {MAX_LIVING} newest systems keep one; to check for hidden state, run this test alone"
+                f"only the {MAX_LIVING} newest systems and cluster sizes keep one; to check for hidden state, "
+                "run this test alone, with one size"
             )
             old.end()
     try:

@@ -5,8 +5,9 @@ A slow Raft gets only a few dozen runs, so the order matters:
 1. A witness runs as soon as a rule is broken.
 2. The core comes next. It leaves a share to the random strategies, which find other bugs.
 3. Each strategy finds some bugs sooner than the others, so they get equal numbers of events. There are three
-   exceptions. The rest of the suite gets as much as the random strategies until each scenario has run. The aimed
-   faults get as much until each situation has had each fault. The `LATE` strategies get less at first.
+   exceptions. The rest of the suite gets as much as the random strategies until each scenario has run, but only once
+   the runs have the crashes and leader changes of a pass, of which scenarios have few. The aimed faults get as much
+   until each situation has had each fault. The `LATE` strategies get less at first.
 
 A scenario runs with its premises and expectations. Where it cannot, a run follows its plan: on the built-in Raft, in a
 cluster of another fixed size, and in a search that restricts the timers or has a goal.
@@ -164,7 +165,7 @@ class RaftPortfolio(RunPortfolio):
     def _weight(self, strategy: str) -> float:
         if strategy in LATE and self._number < FIRST_RUNS:
             return LATE_WEIGHT
-        if strategy == SCENARIOS:
+        if strategy == SCENARIOS and not self.lacks_coverage:
             return sum(map(self._weight, _RANDOM))
         if strategy == AIMED:
             return max(1, len(_RANDOM) / (1 + self._situations.round))

@@ -154,6 +154,8 @@ def names_no_file(options: CheckOptions) -> bool:
 
 def report_paths(found: Counterexample, name: str) -> tuple[Path, Path]:
     """Return the scenario and the page of *found* in `REPORTS`. Without a *name*, they get that of its property."""
+    if not name and isinstance(found, ConformanceFailure):  # Its property may be a whole line.
+        name = found.trace.about["scenario"].rpartition("/")[2]
     stem = name or re.sub(r"\W+", "_", found.property)[:LONGEST_NAME]
     stems = chain([stem], (f"{stem}_{number}" for number in count(2)))
     pairs = ((REPORTS / f"{one}.scenario", REPORTS / f"{one}.html") for one in stems)

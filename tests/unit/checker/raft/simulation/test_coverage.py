@@ -4,6 +4,7 @@ import math
 from types import SimpleNamespace
 
 import pytest
+from attrs import evolve
 
 from checker import Bounds, RaftAdapter, Unbounded, check
 from checker.model.determinism.second_process import SWITCH
@@ -12,11 +13,12 @@ from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.witnesses import Witnesses
-from checker.search.facts import Shortfall
+from checker.search.facts import CoreCoverage, Sampling, Shortfall
+from checker.search.wording import next_without_bounds
 from checker.simulation import sampler
 from checker.simulation.ledger import TimeBudget
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
-from checker.simulation.search import _UnboundedSearch
+from checker.simulation.search import _UnboundedSearch, report_without_runs
 from checker.simulation.workers import SamplerPool
 from examples import small_raft
 
@@ -216,3 +218,14 @@ def test_the_first_runs_follow_their_scenarios_to_the_end(monkeypatch):
 
     taken, planned = zip(*lengths, strict=True)
     assert taken == planned
+
+
+@pytest.mark.parametrize(("crashes", "ended", "seconds"), [(10, 60, 90), (30, 10, 180), (0, 60, None)])
+def test_the_next_step_estimates_the_time_of_a_pass(crashes, ended, seconds):
+    core = CoreCoverage(60, ended, {}, (), True, 0, 0, 200, ended)
+    sampling = Sampling(seed=0, coverage={"crashes": crashes}, least_coverage={"crashes": 30}, core=core)
+    report = evolve(report_without_runs(sampling, 29), limits_hit=("max_time_s",))
+
+    advice = next_without_bounds(report, sampling, "--limit")
+
+    assert advice == "give it more time, with --limit" + (f"; a pass needs about {seconds} s" if seconds else "")

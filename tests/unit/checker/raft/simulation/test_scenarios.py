@@ -93,7 +93,8 @@ def test_the_saved_copy_fails_until_the_bug_is_fixed(only):
     (path,) = Path("reports").glob("*.scenario")
     (failed,) = run_file(path).instances
     assert (result.exit_code, str(failed.cause_signature)) == (1, LINE)
-    assert f"replay: raftframe replay {path}" in result.output
+    assert "replay: raftframe replay reports/candidate_concedes.scenario" in result.output
+    assert "fail: found by the conformance suite" in result.output
     assert path.with_suffix(".html").is_file()
     assert run_file(path, system="examples.small_raft:raft").exit_code == 0
 
@@ -178,6 +179,17 @@ def test_a_scenario_with_a_false_premise_has_not_run(only, monkeypatch):
 
     assert "core: 0 of 1 scenarios, 1 not exercised" in str(report)
     assert report.sampling.core.untried == {"conceding": f"a run in which portable/{name} reaches its point"}
+
+
+def test_the_suite_leaves_most_runs_to_the_faults_until_a_pass_has_enough_of_them(only, monkeypatch):
+    only(CONCEDES)
+
+    def runs_of_suite(least):
+        monkeypatch.setattr("checker.raft.simulation.hints.LEAST_COVERAGE", least)
+        report = check(small_raft.raft, strategy=Unbounded(runs=40, workers=1))
+        return report.sampling.strategies["scenarios"]["runs"]
+
+    assert 0 < runs_of_suite(10_000) < runs_of_suite(1)
 
 
 def test_a_fixed_size_follows_the_plan_and_says_so(only):
