@@ -122,7 +122,6 @@ class Unbounded:
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
     on_finding: is called with the signature and the reason of each new violation, before it is shrunk. Shrinking may
         still remove `rules` from the signature.
-    writes_files: has no effect.
     shrink_time_s: the processor time to shrink and confirm one finding, also beyond the time limit. Without a limit,
         the search counts as many steps as usually take so long.
     """
@@ -133,7 +132,6 @@ class Unbounded:
     workers: int | None = field(default=1, validator=_is_positive_or_none)
     ray: bool | str = False
     on_finding: Callable[[Signature, str], object] | None = field(default=None, validator=_is_callback, repr=False)
-    writes_files: bool = field(default=False, repr=False)
     shrink_time_s: float = field(default=SHRINK_TIME_S, validator=_is_duration, repr=False)
     _on_draft: Callable[[Any], object] | None = field(default=None, alias="_on_draft", repr=False)  # a `Counterexample`
     _saved_run: Any = field(default=None, alias="_saved_run", repr=False)  # as in `SimulationConfig`

@@ -245,8 +245,7 @@ def test_a_wrong_baseline_is_refused(given, message):
         check(plain, known_failures=given)
 
 
-@pytest.mark.parametrize("writes_files", [False, True])
-def test_a_search_that_keeps_going_uses_its_whole_time_limit(writes_files):
+def test_a_search_that_keeps_going_uses_its_whole_time_limit():
     steps = []
 
     class Timed(Counter):
@@ -254,7 +253,7 @@ def test_a_search_that_keeps_going_uses_its_whole_time_limit(writes_files):
             steps.append(event)
             return super().step(actor, count, event)
 
-    strategy, limits = Unbounded(runs=10**9, writes_files=writes_files), Limits(time_s=10)
+    strategy, limits = Unbounded(runs=10**9), Limits(time_s=10)
     report = check(Timed(), strategy=strategy, stop_at_first=False, limits=limits, clock=lambda: len(steps) / 500)
 
     assert signatures(report) == EXCEPTIONS
