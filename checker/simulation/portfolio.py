@@ -117,6 +117,7 @@ class Recipe(NamedTuple):
 class RunPortfolio:
     """The strategies of the worker with *seed*. Each run goes to the one that is furthest below its share."""
 
+    has_races = True
     lacks_coverage = False  # The runs have not reached the `least_coverage` of a pass. The sampler sets this.
 
     def __init__(self, config: SimulationConfig, guide: Guide, seed: int) -> None:

@@ -239,6 +239,8 @@ class _ClockTrial(Trial):
 class ClockPortfolio(RunPortfolio):
     """Gives every run to the strategy that only the clock drives, unless a witness waits."""
 
+    has_races = False  # The rival of a race is an election or a heartbeat, whose timers are not known.
+
     def __init__(self, config: SimulationConfig, guide: ClockGuide, seed: int) -> None:
         super().__init__(config, guide, seed)
         self._witnesses = Witnesses(by_clock=True)

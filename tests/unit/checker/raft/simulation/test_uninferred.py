@@ -212,20 +212,26 @@ def report_of(call, runs):
     return json.loads(call("check", "--system", "form.py:raft", "--workers", "1", "--runs", str(runs), "--json")[1])
 
 
-@pytest.mark.parametrize("design", [[], ONLY_VOTER], ids=["three voters", "one voter"])
-def test_a_raft_whose_first_server_leads_from_its_start_passes(call, design):
+# Without `members`, a lone voter looks like a leader that ignores the majority. So it gets neither a pass nor a fail.
+@pytest.mark.parametrize(
+    ("design", "verdict"), [([], "pass"), (ONLY_VOTER, "unknown")], ids=["three voters", "one voter"]
+)
+def test_a_raft_whose_first_server_leads_from_its_start_has_no_violation(call, design, verdict):
     write(LEADS_TERM_ONE, *design)
 
     report = report_of(call, runs=4)
 
-    assert report["verdict"] == "pass" and report["sampling"]["recoveries"]
+    assert report["verdict"] == verdict and report["sampling"]["recoveries"]
     assert "commit_on_majority" not in report["properties"] and "leader_completeness" in report["properties"]
 
 
 def test_a_server_that_elects_itself_at_once_may_commit_alone(call):
     write(*OPAQUE, *ONLY_VOTER, ("_TICKS = 3, 1", "_TICKS = 1, 1"), ("settimeout(0.1)", "settimeout(0.05)"))
 
-    assert report_of(call, runs=2)["verdict"] == "pass"
+    report = report_of(call, runs=2)
+
+    assert (report["verdict"], report["violations"]) == ("unknown", [])
+    assert "s1 leads without votes, and so may commit alone: commit_on_majority needs `members`" in report["warnings"]
 
 
 @pytest.mark.parametrize(
