@@ -88,7 +88,7 @@ class PackageTrial:
 def search_case(case: PackageCase, scratch: Path, *, runs: int, seed: int) -> PackageTrial:
     """Search each release of *case* in a new folder below *scratch*, and leave the output of `check` there."""
     # Without --keep-going, a frequent failure would hide the known bug, or a false alarm.
-    flags = f"--runs={runs} --seed={seed} --keep-going --shrink-time=1 --workers=1 --json"
+    flags = f"--runs={runs} --seed={seed} --keep-going --shrink-time=1 --workers=1 --json --write=found.scenario"
     command = [str(Path(sys.executable).with_name("raftframe")), "check", *shlex.split(case.check), *flags.split()]
     searches = {}
     for requirement in filter(None, (case.buggy, case.reference)):
