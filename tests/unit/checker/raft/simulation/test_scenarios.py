@@ -49,6 +49,20 @@ class SkipsTerms(small_raft.Server):
         super().tick()
 
 
+class LeadsFromItsStart(small_raft.Server):
+    """A legal variation: s1 founds the cluster, and all have voted for it in term 1."""
+
+    def __init__(self, *given):
+        super().__init__(*given)
+        if not self.term:
+            self.term, self.vote = 1, "s1"
+            self.save()
+            if self.name == "s1":
+                self.role = "candidate"
+                for voter in (self.name, *self.peers):
+                    self.on_vote_reply(voter, True)
+
+
 def adapted(program, **arguments):
     return RaftAdapter(partial(small_raft.cluster, program=program), server=small_raft.server, **arguments)
 
@@ -190,6 +204,14 @@ def test_the_suite_leaves_most_runs_to_the_faults_until_a_pass_has_enough_of_the
         return report.sampling.strategies["scenarios"]["runs"]
 
     assert 0 < runs_of_suite(10_000) < runs_of_suite(1)
+
+
+def test_a_line_does_not_blame_a_raft_that_begins_with_a_leader(only):
+    only("elections/one_vote_for_two_candidates")
+
+    report = search(adapted(LeadsFromItsStart, trial=False))
+
+    assert (report.violations, report.sampling.core.not_exercised) == ((), 1)
 
 
 def test_a_fixed_size_follows_the_plan_and_says_so(only):
