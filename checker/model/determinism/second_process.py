@@ -40,7 +40,8 @@ MAX_STEPS: Final = 1_000
 TIMEOUT_S: Final = 30.0
 MAX_DIFFERENCES: Final = 5  # differences that are looked into
 COMPARING: Final = SimpleNamespace(is_on=False)  # This process repeats the steps of another one.
-SET_LINES: Final[dict[str, None]] = {}  # the user's lines that have iterated over a set of strings in such a process
+SET_LINES: Final[dict[str, int]] = {}
+"""The user's lines that have iterated over a set of strings in such a process, numbered by their last time."""
 BEGIN: Final = Local("")  # in a recorded step, it stands for `System.initial`
 
 RecordedStep = tuple[ActorId, State, Event, Step | Steps | None]
@@ -56,7 +57,7 @@ class Difference:
     place: int
     packed: bytes  # the step with that result, which this process may be unable to reach
     description: Description
-    set_lines: tuple[str, ...] = ()  # the `SET_LINES` of that process
+    set_lines: tuple[str, ...] = ()  # the `SET_LINES` of that process, the latest first
 
 
 class CannotCompare(Exception):
@@ -201,7 +202,8 @@ def repeat_steps(
             there = _run_step(system, actor, state, event)
         if not _is_same(there, expected):
             packed = dumps([(system, (actor, state, event, there))])
-            found.append(Difference(place, packed, describe_result(system, there), tuple(SET_LINES)))
+            lines = tuple(sorted(SET_LINES, key=SET_LINES.__getitem__, reverse=True))
+            found.append(Difference(place, packed, describe_result(system, there), lines))
             if len(found) == most:
                 break
     return found

@@ -11,6 +11,7 @@ from __future__ import annotations
 import builtins
 import dis
 import enum
+import itertools
 import sys
 import traceback
 from functools import cache, wraps
@@ -46,6 +47,7 @@ class ForcedOrder:
     def __init__(self) -> None:
         self.use = SeedUse.NONE
         self._is_descending: bool | None = False
+        self._iterations = itertools.count()
         self._hashed: list[Any] | None = None  # the arguments of `hash` within a member's `__hash__`
 
     def install(self, *, is_descending: bool | None) -> None:
@@ -66,7 +68,7 @@ class ForcedOrder:
 
     def apply(self, members: Any) -> list[Any] | None:
         """Return the *members* of a set in the forced order, or None if they keep their own."""
-        frame = sys._getframe(1).f_back
+        frame = caller = sys._getframe(1).f_back
         while frame is not None and _package(frame) in sys.stdlib_module_names and frame.f_code.co_name != "<module>":
             frame = frame.f_back
         if frame is None or _package(frame) in PACKAGES:
@@ -79,8 +81,8 @@ class ForcedOrder:
         texts = [(self._text_of(member), member) for member in _ITERATORS[isinstance(members, set)](members)]
         if len(texts) < 2 or not any("'" in text for text, _ in texts):  # Numbers have one order in all processes.
             return None
-        if is_user_file(frame.f_code.co_filename):
-            SET_LINES[PythonLine.of(frame).place] = None
+        if frame is caller and is_user_file(frame.f_code.co_filename):  # `abc` has sets of its own, for example.
+            SET_LINES[PythonLine.of(frame).place] = next(self._iterations)
         is_descending = not is_library_file(frame.f_code.co_filename) and self._is_descending
         if is_descending is None:
             return None

@@ -140,8 +140,11 @@ def test_a_difference_says_so_if_no_run_to_its_step_is_found(monkeypatch):
     assert failure.reason.endswith("no run to this step was found again, so the trace has no events")
 
 
-GREETER = """from checker import ObjectSystem
-
+GREETER = """import abc
+from checker import ObjectSystem
+class Base(abc.ABC):
+    open, close = abc.abstractmethod(lambda: 1), abc.abstractmethod(lambda: 2)
+class Stream(Base): ...
 class Greeter:
     def __init__(self, name, node):
         self.node, self.known = node, sorted({"x", "y"})
@@ -161,4 +164,4 @@ def test_the_report_names_the_line_that_iterates_over_a_set(tmp_path, monkeypatc
     report = check(importlib.import_module("greeter").system, bounds=Bounds({"greet": 1}))
 
     (failure,) = report.violations
-    assert "iteration over a set at greeter.py:8: iterate over sorted(...)" in failure.reason
+    assert "iteration over a set at greeter.py:11: iterate over sorted(...)" in failure.reason
