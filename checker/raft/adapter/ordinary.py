@@ -150,8 +150,12 @@ async def _await_or_refuse(node: Node, request: Coroutine[Any, Any, Any], refuse
 
 
 def blocked_request(_program: object) -> str:
-    """Return the line at which a thread of the running node waits within a client's request, or an empty string."""
-    for thread in getattr(RUNNING.node.memory.runtime, "threads", ()):
+    """Return the line at which a thread waits within a client's request while it holds a lock, or an empty string.
+
+    Without a lock, it only awaits the commit, and hinders nobody.
+    """
+    runtime = RUNNING.node.memory.runtime
+    for thread in filter(None, (runtime.owner_of(lock) for lock in getattr(runtime, "claims", ()))):
         if any(frame.f_code is _run_or_refuse.__code__ for frame in frames_from(thread.stack.gr_frame)):
             for frame in checked_frames(thread.stack.gr_frame):
                 return f"{PythonLine.of(frame).place} in {frame.f_code.co_name}"

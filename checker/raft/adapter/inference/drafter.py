@@ -485,8 +485,8 @@ class Drafter:
             is_slow = time.process_time() > begin_s + BLOCKED_CPU_S
             if is_slow and not has_committed() and (place := cluster.read(0, blocked_request)):
                 raise UsageError(
-                    f"s1 commits no command, and the call of command= is still blocked at {place}. If it holds a lock "
-                    "there which the commit needs, the program has a deadlock: fix that first"
+                    f"s1 commits no command, and the call of command= is still blocked at {place}. It holds a lock "
+                    "there. If the commit needs that lock, the program has a deadlock: fix that first"
                 )
             return gives_up()
 

@@ -337,6 +337,16 @@ def test_a_blocked_call_is_named(check, monkeypatch):
     assert code == 2 and "the call of command= is still blocked at node.py:" in text and "in propose" in text, text
 
 
+def test_a_slow_call_that_holds_no_lock_is_no_deadlock(check, monkeypatch):
+    waits = "def main(", "def put(s, n):\n    s.propose(n)\n    threading.Event().wait(500)\ndef main("
+    write(waits, command="lambda s, n: s.put(s.server, n)")
+    monkeypatch.setattr("checker.raft.adapter.inference.drafter.BLOCKED_CPU_S", 0)
+
+    code, text = check(runs=1)
+
+    assert code == 3 and "still blocked" not in text, text
+
+
 def test_a_tick_has_its_stated_period(call):
     reads_clock = "        self.ticks += 1", "        self.ticks += 1\n        self.now = time.monotonic()"
     ticked = [reads_clock, ("import json,", "import time, json,"), ("    udp.settimeout(0.1)\n", "")]
