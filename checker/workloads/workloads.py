@@ -72,6 +72,10 @@ class Workload:
         self.probes = first if probes is None else tuple(map(parse_operation, as_tuple("probes", probes)))
         for word in (word for text in texts for word in text.split() if word[0] == "{" and word not in (NEW, OLD)):
             raise UsageError(f"the operations have the placeholder {word}; write {NEW} or {OLD}")
+        if type(self) is Workload:  # A pass must not claim that the history is linearizable.
+            self.name = "replies_have_requests"
+        elif type(self).problem_with is Workload.problem_with:
+            raise UsageError(f"{type(self).__name__} would accept every result: give it the method `problem_with`")
         self._probes_all |= probes is None
         known = set(self.templates)
         for probe in self.probes:
@@ -148,7 +152,7 @@ class Workload:
 
         A call has the fields `client`, `operation` (a tuple of the name and the arguments), `answer`, and the positions
         `called` and `returned`. The latter is None while its outcome is unknown. Calls that have failed are missing.
-        By default, every history is correct, so that only your own properties judge the service.
+        A plain `Workload` accepts every history, so that only your own properties judge the service.
         """
         return None
 

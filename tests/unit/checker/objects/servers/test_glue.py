@@ -3,7 +3,9 @@
 import subprocess
 import sys
 
-from checker import ObjectSystem, Unbounded, check
+import pytest
+
+from checker import ObjectSystem, Unbounded, UsageError, check
 from checker.model.support.own_code import ROOT
 from checker.workloads import Service, Workload
 
@@ -42,7 +44,18 @@ def test_a_plain_workload_accepts_every_result():
     system = ObjectSystem(["a"], lambda *_: None, without=["failed_calls"])
     service = Service(system, Workload(["join ann", "leave ann"]), start=lambda _node, request: request.ok(request.id))
 
-    assert check(service, strategy=Unbounded(runs=5, workers=1)).verdict == "pass"
+    report = check(service, strategy=Unbounded(runs=5, workers=1))
+
+    assert report.verdict == "pass" and "linearizable" not in report.properties
+
+
+def test_a_subclass_of_workload_must_judge_the_results():
+    class Misspelt(Workload):
+        def problems_with(self, calls, last):
+            return "wrong"
+
+    with pytest.raises(UsageError, match="Misspelt would accept every result: give it the method `problem_with`"):
+        Misspelt(["join ann"])
 
 
 def test_a_symbolic_link_to_raftframe_makes_none_of_its_lines_the_users(tmp_path):
