@@ -72,8 +72,11 @@ EXTENSIONS: Final[Mapping[str, str]] = {
         membership/removed_server_does_not_count membership/undone_change_elects_nobody
         membership/leader_restarts_while_it_leaves membership/addition_ends_with_a_snapshot
         membership/addition_outlasts_a_restart membership/open_change_meets_a_second_leadership
-        membership/open_change_stays_out_of_a_snapshot membership/snapshot_replaces_an_open_change""",
-    "joint": "joint/new_voters_alone_commit_nothing joint/old_voters_alone_commit_nothing",
+        membership/open_change_stays_out_of_a_snapshot membership/snapshot_replaces_an_open_change
+        membership/new_leader_inherits_an_open_change membership/removal_commits_what_waited""",
+    "joint": """
+        joint/new_voters_alone_commit_nothing joint/old_voters_alone_commit_nothing
+        joint/next_leader_ends_the_change""",
     "learners": "learners/learner_does_not_count learners/snapshot_demotes_a_voter",
     "prevote": """
         prevote/prevotes_are_no_votes prevote/refusal_brings_a_later_term prevote/returning_server_does_not_disrupt""",
