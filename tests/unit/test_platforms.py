@@ -41,6 +41,8 @@ if hasattr(shutil, "disk_usage"):
 for name, missing in {missing!r}.items():
     for one in missing.split():
         sys.modules.update({{one: None}}) if name == "modules" else vars(__import__(name)).pop(one, None)
+import os
+os.process_cpu_count = os.cpu_count  # as `os` defines it where `sched_getaffinity` is missing
 import raftframe_entry
 for command in {commands!r}:
     sys.argv[1:] = shlex.split(command)
