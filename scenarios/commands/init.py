@@ -23,7 +23,7 @@ from checker.pipes.build import missing_tool
 from checker.traces.files import write_new_file
 from scenarios.commands.common import json_option, print_json, print_warning
 from scenarios.commands.projects import cargo, go_module
-from scenarios.commands.projects.installation import project_packages, source_url, wheel, wheel_name
+from scenarios.commands.projects.installation import example_files, project_packages, source_url, wheel, wheel_name
 from scenarios.commands.projects.scaffold import (
     COPIES,
     DIGESTS,
@@ -104,8 +104,9 @@ _LANGUAGES: Final = {
 )
 @click.option("--system", metavar="FILE.py:NAME", help="Your system or adapter. No example is written.")
 @click.option("--app", metavar="FILE.py:NAME", help="Your application. No example is written.")
+@click.option("--examples", is_flag=True, help="Write only the folder examples, whose files the guides run.")
 @json_option
-def command(subject: str, language: str, system: str | None, app: str | None, as_json: bool) -> None:
+def command(subject: str, language: str, system: str | None, app: str | None, examples: bool, as_json: bool) -> None:
     """Write a small project into the current folder: code, scenarios, a test and a CI workflow.
 
     Your files are never changed. Beside an existing pyproject.toml, the settings go into raftframe.toml. After an
@@ -119,7 +120,10 @@ def command(subject: str, language: str, system: str | None, app: str | None, as
     simtest.
     """
     start = folder = Path.cwd()
-    if click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
+    has_subject = click.get_current_context().get_parameter_source("subject") is not ParameterSource.DEFAULT
+    if examples and (has_subject or system or app or language != "python"):
+        raise UsageError("--examples writes no project; leave out --for, --language, --system and --app")
+    if not has_subject:
         if language == "go" and not (system or app):
             _print_changes(go_module.set_up(start), as_json=as_json)
             return
@@ -128,7 +132,9 @@ def command(subject: str, language: str, system: str | None, app: str | None, as
     if language in _LANGUAGES and not own:
         folder = _folder_of_program(subject, language)
     try:
-        if own:
+        if examples:
+            files, written, removed = _write_examples()
+        elif own:
             files, written, removed = _write_setup(own, subject, language)
         else:
             files, written, removed = _write_project(subject, language, folder, start)
@@ -143,12 +149,18 @@ def command(subject: str, language: str, system: str | None, app: str | None, as
         paths = [[os.path.normpath(prefix + name) for name in names] for names in (written, kept)]
         print_json({"format": 1, "written": paths[0], "kept": paths[1]})
         return
+    _print_files(language, prefix, files, written, removed)
+    if not examples:
+        _print_advice(subject, language, prefix, written, kept, has_example=not own)
+
+
+def _print_files(language: str, prefix: str, files: list[str], written: list[str], removed: list[str]) -> None:
+    kept = [name for name in files if name not in written]
     for name in dict.fromkeys(name for name in (*files, *written, *removed) if not is_in_library(name)):
         verb = "wrote" if name in written else "kept " if name in kept else "removed"
         click.echo(f"{verb} {os.path.normpath(prefix + name)}{', which exists' * (name in kept)}")
     if any(map(is_in_library, written)):
         click.echo(f"wrote {prefix}{LIBRARY}/, raftframe's library for {language.title()}")
-    _print_advice(subject, language, prefix, written, kept, has_example=not own)
 
 
 def _print_advice(
@@ -193,6 +205,12 @@ def _write_setup(own: dict[str, str], subject: str, language: str) -> tuple[list
     if "paths" in existing or any(Path("tests").rglob("*.scenario")):
         tests.insert(0, f"raftframe run{' tests' * ('paths' not in existing)} --format github")
     files.update([_workflow(language, tests, Path.cwd())])
+    return [*files], _write_files(files), []
+
+
+def _write_examples() -> tuple[list[str], list[str], list[str]]:
+    """Write the examples of the manual. Return the same lists as `_write_project`."""
+    files = {f"examples/{path.name}": path.read_text(encoding="utf-8") for path in example_files()}
     return [*files], _write_files(files), []
 
 

@@ -20,6 +20,7 @@ from checker.model.support.own_code import PACKAGES, ROOT
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
 _MANUAL: Final = "raftframe_manual"
+_EXAMPLES: Final = "raftframe_examples"
 _BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
 
@@ -27,6 +28,11 @@ _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a por
 def manual_folder() -> Path:
     """Return the folder of the manual: that of a clone, or else the one that the wheel has installed."""
     return ROOT / ("docs" if (ROOT / "pyproject.toml").exists() else _MANUAL)
+
+
+def example_files() -> list[Path]:
+    """Return the Python examples that the manual runs: those of a clone, or else those that the wheel has installed."""
+    return sorted((ROOT / ("examples" if (ROOT / "pyproject.toml").exists() else _EXAMPLES)).glob("*.py"))
 
 
 def source_files(folder: Path) -> Iterator[tuple[str, Path]]:
@@ -93,6 +99,7 @@ def wheel() -> bytes:
 
 def _installed_files() -> Iterator[tuple[str, Path]]:
     yield "raftframe_entry.py", ROOT / "raftframe_entry.py"
+    yield from ((f"{_EXAMPLES}/{path.name}", path) for path in example_files())
     folders = {package: ROOT / package for package in PACKAGES} | {
         _MANUAL: manual_folder(),
         INSTALLED_SDK: sdk_folder(),

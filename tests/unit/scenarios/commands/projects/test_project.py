@@ -176,6 +176,7 @@ def test_pip_installs_the_copy_and_it_runs_the_project(tmp_path_factory, monkeyp
     assert "2 passed" in printed(site / "bin" / "raftframe", "run")
     assert printed(site / "bin" / "raftframe", "help", "tutorial").startswith("# Tutorial")
     assert printed(site / "bin" / "raftframe", "help", "ci").startswith("# Check invariants in CI")
+    assert "wrote examples/mutex.py" in printed(site / "bin" / "raftframe", "init", "--examples")
 
 
 def test_init_changes_no_file_and_its_scenarios_pass_beside_an_existing_pyproject():
@@ -563,3 +564,20 @@ def test_a_misspelt_fault_of_the_table_is_an_error():
 
     with pytest.raises(UsageError, match="did you mean 'crashes'"):
         invoke("check")
+
+
+def test_init_writes_the_examples_and_keeps_an_edited_one():
+    Path("examples").mkdir()
+    Path("examples/mutex.py").write_text("# mine\n")
+
+    code, output = invoke("init", "--examples")
+
+    assert (code, [*Path().iterdir()]) == (0, [Path("examples")])
+    assert Path("examples/primary_backup.py").read_bytes() == (ROOT / "examples/primary_backup.py").read_bytes()
+    assert Path("examples/mutex.py").read_text() == "# mine\n" and "kept  examples/mutex.py, which exists" in output
+
+
+@pytest.mark.parametrize("flag", ["--for=app", "--language=go", "--system=a.py:b", "--app=a.py:b"])
+def test_init_refuses_examples_with_a_project(flag):
+    with pytest.raises(UsageError, match="--examples writes no project"):
+        invoke("init", "--examples", flag)
