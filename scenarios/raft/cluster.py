@@ -48,6 +48,7 @@ class RaftCluster(Cluster, ABC):
     commit_monitor: ClassVar[Monitor]  # it remembers the committed entries, which a snapshot hides
     is_generic = False
     late_properties: ClassVar[tuple[str, ...]] = (LINEARIZABLE,)
+    unanswered: ClassVar[str] = "still pending"  # said of an operation without an outcome
 
     def __init__(
         self,

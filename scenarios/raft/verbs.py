@@ -287,7 +287,7 @@ def wait(run: RaftRun, statement: tree.Statement, operation: Operation, expected
     if expected is None or expected.word != "pending":
         wait_until(run, lambda: operation.outcome != "pending", milliseconds=FOREVER_MS)
         if operation.outcome == "pending":
-            raise NotReached(f"{operation.name} is still pending after {FOREVER_MS / 1000:g} s")
+            raise NotReached(f"{operation.name} is {run.cluster.unanswered} after {FOREVER_MS / 1000:g} s")
     if expected is None:
         return
     run.has_waited = False  # The wait has ended, so a wrong answer is no loop.

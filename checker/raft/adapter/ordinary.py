@@ -102,6 +102,8 @@ def _run_and_confirm(reply: Callable[..., Any], node: Node, act: Callable[[], An
             ) from error
         if has_succeeded:
             node.reply({"command": number})
+        else:
+            node.mark("the client's call returns a failure")
 
     return _run_or_refuse(node, partial(watch_result, confirm, act))
 

@@ -31,6 +31,7 @@ from checker.traces.trace import (
 from checker.views import render_text
 from examples import small_raft
 from examples.small_raft import Server, cluster, server
+from scenarios.runner import run_file
 from tests.unit.checker.raft.adapter import slow_rafts
 
 
@@ -113,6 +114,24 @@ def test_a_call_that_reports_a_success_before_the_commit_fails_with_reply():
         return check(raft, bounds=Bounds({"timeouts": 1, "commands": 1}), network="fifo").verdict
 
     assert (verdict(), verdict(reply=lambda _number, result: result is True)) == ("pass", "fail")
+
+
+def refusing_raft():
+    def system(names):
+        events = {"tick": Server.tick, "command": lambda server, number: server.propose(number) or "timed out"}
+        return ObjectSystem(names, lambda name, node: Server(name, names, node.send), Server.receive, events=events)
+
+    return RaftAdapter(system, server=small_raft.server, reply=lambda _, result: result is True, trial=False)
+
+
+def test_a_call_that_has_returned_a_failure_is_not_called_pending(tmp_path):
+    path = tmp_path / "write.scenario"
+    path.write_text(f"scenario: w\nsystem: {__name__}:refusing_raft\n\nelect s1\nclient c1 write to s1 as x => ok\n")
+
+    (result,) = run_file(path).instances
+
+    assert "x is not confirmed after 10 s" in result.report() and "pending" not in result.report()
+    assert sum("the client's call returns a failure" in step.marks for step in result.trace.steps) == 1
 
 
 def test_the_event_timer_of_the_simulator_is_left_out_without_a_warning():
