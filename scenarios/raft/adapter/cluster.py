@@ -29,7 +29,8 @@ from checker.raft.adapter.trial import votes_at_once
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import FAIL_CALL, PARTIAL_COMMAND, PARTIAL_EVENTS
 from checker.raft.operations.control import no_packet
-from checker.raft.operations.progress import followed_leader, next_timer
+from checker.raft.operations.elections import elect, voters_of
+from checker.raft.operations.progress import exchange, followed_leader, next_timer
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, ServerView
 from raftframe import Log
@@ -78,6 +79,7 @@ class AdaptedCluster(RaftCluster):
     commit_monitor = state_machine_safety
     recorder_class = AdaptedRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()  # the adapter has a monitor `linearizable`
+    unanswered = "not confirmed"  # an adapter shows only successes, so the call may have returned a failure
 
     def __init__(self, setup: RaftSetup, *, title: str = "", properties: Iterable[Property] | None = None) -> None:
         super().__init__(setup, title=title, properties=properties)
@@ -87,6 +89,7 @@ class AdaptedCluster(RaftCluster):
         self.gives_up_after_violation = self.is_asyncio_in_suite = self._is_program_in_suite = False
         self.has_pauses = True  # of event loops
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
+        self.has_founder = False  # a server has led from its start, and `depose_founder` has failed
 
     # Reading the cluster
 
@@ -119,6 +122,21 @@ class AdaptedCluster(RaftCluster):
         if isinstance(system, ObjectSystem) and system.runner.driver.new_process is not None:
             self._nodes.fails_any_call, self._is_program_in_suite = False, True
             self.control.expires_voters = not self.system.shows(votes_at_once)
+
+    def depose_founder(self) -> None:
+        """Make all servers followers, as the suite expects, if one leads from its start. A lone voter may lead on.
+
+        Another server is elected and restarts. A restart of the founder would only make it found the cluster again.
+        """
+        control = self.control
+        for founder in control.leaders(control.servers):
+            for successor in control.peers_of(founder, control.servers)[-1:]:
+                if elect(control, successor, voters_of(control, successor, control.servers)):
+                    exchange(control, control.servers, None)
+                    self.stop(self.names[successor])
+                    self.start(self.names[successor])
+                self.messages.handled.clear()  # `received` asks about the scenario's own messages
+                self.has_founder = bool(self.leaders())
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
         self._nodes.may_pause = self._may_pause

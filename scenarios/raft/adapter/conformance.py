@@ -22,7 +22,6 @@ from checker.model.faults.table import STRICT_RECOVERY
 from checker.model.faults.without import budgets_of, left_out
 from checker.raft.adapter import RaftAdapter
 from checker.raft.simulation.recovery import AVAILABILITY
-from checker.raft.view import LEADER, view_of
 from checker.search.counterexample import ConformanceFailure, Counterexample
 from checker.simulation import RECOVERS
 from checker.simulation.findings import with_settings_label
@@ -69,7 +68,7 @@ def run_scenario(config: SimulationConfig, name: str, size: int) -> ScenarioOutc
     outcome = outcome._replace(
         moves=tuple(as_sampled(moves)), variation=_variation(config, run), is_hang=cause.has_waited
     )
-    if is_excluded or (not cause.is_property and (_is_excused(config, run, cause) or _begins_with_a_leader(run))):
+    if is_excluded or (not cause.is_property and _is_excused(config, run, cause)):
         return outcome
     signature = result.cause_signature
     symptom = Symptom(signature.check, str(signature), "", frozenset(), is_warning=False)
@@ -149,12 +148,6 @@ def _is_excused(config: SimulationConfig, run: AnyRun, line: Failure) -> bool:
     if line.has_waited and unwanted & {RECOVERS, STRICT_RECOVERY, AVAILABILITY, "lasting_faults"}:
         return True
     return bool(run.cluster.ignored_found) or (AVAILABILITY in unwanted and "prevote" in run.instance.needs)
-
-
-def _begins_with_a_leader(run: AnyRun) -> bool:
-    """Check whether a server leads without an election. The lines of the suite assume that all begin as followers."""
-    system = run.setup.system
-    return any(view_of(system.initial(actor)).role == LEADER for actor in system.actors)
 
 
 def _copy_of(name: str, run: AnyRun) -> str:

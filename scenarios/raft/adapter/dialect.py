@@ -219,6 +219,8 @@ class AdaptedRaft(RaftDialect):
             cluster.control.unanswered = UnansweredRequests()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
         cluster.control.watch_connects(ends_them=is_portable)
+        if is_portable:
+            cluster.depose_founder()
 
     def finish(self, run: Any) -> None:
         """Note each line that expects a property which cannot fail on this Raft."""
@@ -242,6 +244,8 @@ class AdaptedRaft(RaftDialect):
         was_busy = [(one.check, one.step) for one in run.failures] == [("action", run.cluster.busy_in_step)]
         if was_busy and not self.system.shows(overlaps_commands):
             return "requires a leader that takes a command while another one is pending"
+        if run.cluster.has_founder:
+            return "requires servers that begin as followers, or that replace the leader with which they begin"
         if run.cluster.has_half_open_connection:
             return "requires a link that works in one direction, where these servers cannot open their connection"
         if run.cluster.control.has_lost_delayed_message:

@@ -14,6 +14,7 @@ from checker.raft.simulation import portfolio
 from checker.raft.simulation.plans.plan import conformance_plans
 from examples import small_raft
 from scenarios.cli import raftframe
+from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner import run_file
 from tests.tidy.repository import ROOT
 from tests.unit.checker.raft.adapter import piped_raft
@@ -63,11 +64,24 @@ class LeadsFromItsStart(small_raft.Server):
                     self.on_vote_reply(voter, True)
 
 
+class FounderNeverConcedes(LeadsFromItsStart, NeverConcedes):
+    pass
+
+
+class KeepsItsFounder(LeadsFromItsStart):
+    """All ignore candidates, as if those had not joined yet."""
+
+    def receive(self, sender, message):
+        if message["type"] != "request_vote":
+            super().receive(sender, message)
+
+
 def adapted(program, **arguments):
     return RaftAdapter(partial(small_raft.cluster, program=program), server=small_raft.server, **arguments)
 
 
 stubborn, two_bugs = adapted(NeverConcedes), adapted(AlsoCareless)
+unelected = adapted(KeepsItsFounder, trial=False)
 
 
 @pytest.fixture
@@ -206,12 +220,26 @@ def test_the_suite_leaves_most_runs_to_the_faults_until_a_pass_has_enough_of_the
     assert 0 < runs_of_suite(10_000) < runs_of_suite(1)
 
 
-def test_a_line_does_not_blame_a_raft_that_begins_with_a_leader(only):
-    only("elections/one_vote_for_two_candidates")
+def test_a_raft_that_begins_with_a_leader_runs_the_core(only):
+    only("elections/one_vote_for_two_candidates", "elections/bare_majority_of_three")
 
-    report = search(adapted(LeadsFromItsStart, trial=False))
+    report = search(adapted(LeadsFromItsStart, trial=False), runs=2)
 
-    assert (report.violations, report.sampling.core.not_exercised) == ((), 1)
+    assert (report.violations, report.sampling.core.ended) == ((), 2)
+
+
+def test_a_line_fails_a_raft_that_begins_with_a_leader(only):
+    only(CONCEDES)
+
+    (found,) = search(adapted(FounderNeverConcedes, trial=False)).violations
+
+    assert str(found.signature()) == LINE
+
+
+def test_the_suite_skips_a_raft_whose_first_leader_stays():
+    (result,) = run_file(FOLDER / f"{CONCEDES}.scenario", system=f"{__name__}:unelected").instances
+
+    assert (result.verdict, "begin as followers" in result.reason) == ("skip", True)
 
 
 def test_a_fixed_size_follows_the_plan_and_says_so(only):
