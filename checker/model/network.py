@@ -38,7 +38,7 @@ The kernels compute the same faster, and `tests/differential` compares them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
 from attrs import evolve, frozen
@@ -79,6 +79,12 @@ def avoids_reset(choice: str) -> bool:
 def segment_kind(message: Message) -> str | None:
     """Return the kind of a segment of a simulated TCP connection, such as `connect`, or None for any other message."""
     return getattr(message, "kind", None) if hasattr(type(message), "IS_SEGMENT") else None
+
+
+def stream_of(message: Message) -> Hashable:
+    """Return a key for the connection of *message* within its channel, or None if it belongs to the whole channel."""
+    names: Sequence[str] = getattr(type(message), "STREAM_FIELDS", ())
+    return tuple(getattr(message, name) for name in names) if names and not is_answer(message) else None
 
 
 def is_acceptance(message: Message) -> bool:

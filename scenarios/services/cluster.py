@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
+from functools import partial
 from random import Random
 from typing import Any, Final
 
@@ -64,15 +65,16 @@ class ServiceCluster(Cluster):
             self.recorder.reword(place, detail="", text=handled, choice=moves[0].choice)
             self.run.set_wording(count, None)
 
+    def has_outcome(self, client: str) -> bool:
+        """Check whether the latest call of *client* has ended."""
+        return bool(self.servers[client].outcome != WAITING)
+
     def await_call(self, client: str) -> None:
         """Deliver messages and fire timers until *client* has an outcome, or the rounds of a recovery are over."""
         service, random = self.system, Random(self.setup.seed)
         timers = ClusterTimers(self, service.deadline_kinds, service.background)
         clock = ServiceClock(service, timers, random, timers.settle, timers.try_event)
-
-        def has_ended() -> bool:
-            return bool(self.servers[client].outcome != WAITING)
-
+        has_ended = partial(self.has_outcome, client)
         jumps_ms = growing_jumps_ms(service.recovery_rounds // 12)  # the rounds then last about an hour
         for number in range(service.recovery_rounds):
             if not has_ended():

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from typing import Any
 
 from attrs import evolve
@@ -23,6 +24,7 @@ from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.errors import ActionError, as_action_error
+from scenarios.runner.node_clocks import NodeClocks, has_clocks
 from scenarios.runner.resolving import Resolver
 from scenarios.runner.run import ScenarioRun
 from scenarios.runner.verbs import faults
@@ -85,6 +87,7 @@ def await_call(run: ServiceRun, statement: ServiceCall | AwaitCall) -> None:
     if cluster.servers[client].request is None:
         raise ActionError(f"{client} has not called anything")
     with _going_forward(run):
+        _outlast_delays(run, partial(cluster.has_outcome, client))
         cluster.await_call(client)
     state: ClientState = cluster.servers[client]
     if expected is None:
@@ -100,6 +103,16 @@ def await_call(run: ServiceRun, statement: ServiceCall | AwaitCall) -> None:
         run.fail("expect", f"{client} has no reply after {waits}", statement)
     else:
         run.fail("expect", f"{client} got: {state.outcome} {value_text(state.result)}", statement)
+
+
+def _outlast_delays(run: ServiceRun, until: Callable[[], bool]) -> None:
+    """Let the time of each line `delay` pass, or stop when *until* holds. A round delivers all messages at once."""
+    cluster = run.cluster
+    delay_ms = max((one.due - cluster.clock.now for one in cluster.messages.live if one.is_delayed), default=0)
+    if delay_ms > 0 and has_clocks(run):
+        NodeClocks(run, takes_turns=False).wait(delay_ms, until)
+    elif delay_ms > 0:
+        cluster.run_until(until, milliseconds=delay_ms)
 
 
 def recovers(run: ServiceRun, statement: ServiceRecovers) -> None:

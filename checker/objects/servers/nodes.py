@@ -34,6 +34,8 @@ _LOSSES: Final = ("loses its unsaved writes", "has saved all writes", "loses its
 class PendingCommit:
     """The commit of a statement outside of a transaction. *client* has sent that statement."""
 
+    STREAM_FIELDS = ("session",)
+
     session: int
     client: ActorId
 

@@ -201,10 +201,16 @@ class Cluster:
         return next((each for each in self.violations if each.property == name), None)
 
     def may_move(self, envelope: Envelope) -> bool:
-        """Return whether *envelope* can reach its next stage."""
+        """Return whether *envelope* can reach its next stage. It overtakes only connections that a line has stopped."""
         if envelope.stage == "sent":
             return envelope.source not in self.pauses.paused
-        return not self.messages.is_held(envelope) and self.obstacle(envelope) is None
+        if self.messages.is_held(envelope) or self.obstacle(envelope) is not None:
+            return False
+        if envelope.connection is None:
+            return True
+        ahead = [*map(self.messages.envelope_of, self.run.ahead_of(envelope.packet))]
+        stopped = {one.connection for one in ahead if one.is_delayed or self.messages.is_held(one)}
+        return all(one.connection in stopped for one in ahead)
 
     def obstacle(self, envelope: Envelope) -> str | None:
         """Return the reason why `deliver` cannot move *envelope* now, or None if it can."""
@@ -213,6 +219,8 @@ class Cluster:
         if envelope.target in self.pauses.paused:
             return f"{envelope.target} is paused"
         ahead = self.run.ahead_of(envelope.packet) if self.run.rules.is_ordered and envelope.live else []
+        if ahead and self.is_generic and (own := envelope.connection) is not None:
+            ahead = [one for one in ahead if self.messages.envelope_of(one).connection in (own, None)]
         if len(ahead) > len(self.answers_ahead_of(envelope)):
             first = describe_envelope(self.messages.envelope_of(ahead[0]))
             return f"the network {self.setup.network} keeps the order, and {first} comes first"

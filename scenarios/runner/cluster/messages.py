@@ -9,6 +9,7 @@ holds. An `Envelope` adds what a scenario and its trace know of one.
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from itertools import islice
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from attrs import define, field, frozen
 
 from checker.model.channels import ExactMessage
 from checker.model.describing.message_text import describe_message
+from checker.model.network import stream_of
 from checker.model.system import Message
 from checker.runs.run import Packet, Run
 from scenarios.language.terms import Operator, Stage
@@ -48,6 +50,12 @@ class Envelope:
     send_at_once: bool = False
     delay_ms: int = 0
     is_discarded: bool = False
+    is_delayed: bool = False  # by the verb `delay`
+
+    @property
+    def connection(self) -> Hashable:
+        """The stream that carries the message, or None. The streams between two nodes need not keep a common order."""
+        return stream_of(self.message)
 
     @property
     def would_stay_in_outbox(self) -> bool:

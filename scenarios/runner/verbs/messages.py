@@ -74,6 +74,7 @@ def delay(run: AnyRun, statement: tree.Delay) -> None:
     """Delay the matches."""
     amount = run.resolver().number(statement.amount.value)
     for envelope in matches(run, statement, statement.pattern):
+        envelope.is_delayed = True
         if statement.amount.unit == "steps":
             envelope.not_before_step = run.cluster.step_count + amount
         else:

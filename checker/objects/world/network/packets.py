@@ -48,6 +48,7 @@ class Segment:
     """
 
     IS_SEGMENT = True
+    STREAM_FIELDS = "number", "to_server"
 
     kind: str
     number: int
