@@ -17,6 +17,7 @@ from checker.workloads.clients import OK, ClientReply
 from checker.workloads.guide import ServiceGuide, ServiceStrategy
 from checker.workloads.operations import OLD, Operation
 from checker.workloads.service import CALLS, RETRY
+from checker.workloads.workloads import ask
 
 DUELS: Final = "dueling writes"
 MOST_ELECTIONS: Final = 6  # until the first write succeeds
@@ -49,8 +50,8 @@ class DuelStrategy(QuorumStrategy):
         self._resume_rate = self._requests.crash_rate = self._requests.early_retry_rate = 0.0
         self._fronts = [run.rules.indexes[node] for node in service.nodes]
         templates = [template for template, _ in service.client_events.values() if template is not RETRY]
-        key = workload.key_of(self.random.choice(templates))
-        same_key = [template for template in templates if workload.key_of(template) == key]
+        key = ask(workload.key_of, self.random.choice(templates))
+        same_key = [template for template in templates if ask(workload.key_of, template) == key]
         self._reads = [template for template in same_key if workload._is_read(template)] or same_key
         self._writes = [kind for kind in same_key if kind not in self._reads and OLD not in kind] or same_key
         self._types: list[str] = []  # of the messages of a write without faults

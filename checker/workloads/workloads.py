@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 
 from attrs import evolve
 
-from checker.errors import UsageError, did_you_mean
+from checker.errors import USER_ERRORS, CannotCheckError, UsageError, did_you_mean
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
@@ -19,7 +19,8 @@ from checker.linearizability.search import NO_LIMITS, SearchLimits
 from checker.model.caveats import Caveat, CaveatKind, Remedy, join_caveats, split_caveats, untried
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import with_condition
-from checker.model.properties import as_tuple
+from checker.model.properties import as_tuple, failed_assertion
+from checker.model.step_runner import describe_error
 from checker.objects.ground.values import thaw
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
 
@@ -159,6 +160,24 @@ class Workload:
     def disagreement(self, calls: Sequence[ClientCall], results: Mapping[str, Any]) -> str | None:
         """Return why the *results* of the last probe, by node, are not final yet, or None."""
         return None
+
+
+def ask(method: Callable[..., Any], *arguments: object) -> Any:
+    """Return the result of a *method* of a workload. Its exception is a mistake in the test, not in the service.
+
+    Two exceptions judge the service: a failed `assert` in place of a sentence, and the ValueError of `read_result`.
+    """
+    try:
+        return method(*arguments)
+    except USER_ERRORS as error:
+        name = getattr(method, "__name__", "method")
+        if name in ("problem_with", "disagreement") and (reason := failed_assertion(error)):
+            return reason
+        if name == "read_result" and isinstance(error, ValueError | AssertionError):
+            raise
+        is_about_call = isinstance(error, AttributeError) and isinstance(error.obj, ClientCall)
+        hint = "; a call has `client`, `operation`, `answer`, `called` and `returned`" * is_about_call
+        raise CannotCheckError(f"the workload's {name} raised {describe_error(error)}{hint}") from error
 
 
 def _wrong_type(operation: Operation, result: object, expected: str) -> ValueError:
