@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from operator import methodcaller
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -167,16 +168,49 @@ def test_a_refused_call_is_a_usage_error(live):
         take(live, "connect")
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=4, typed=True)
 def remembered(number):
     return number
 
 
 @pytest.mark.parametrize(("ignore", "is_live"), [([], False), (["remembered"], True)])
-def test_a_cache_with_a_size_needs_steps_unless_it_is_ignored(ignore, is_live):
+def test_a_typed_cache_with_a_size_needs_steps_unless_it_is_ignored(ignore, is_live):
     system = ObjectSystem(["a"], lambda _name, _node: remembered(1), ignore=ignore)
 
     assert (system.live() is not None) == is_live
+
+
+@lru_cache(maxsize=3)
+def list_for(*_given, **_named):
+    return []
+
+
+CALLS = [lambda: list_for(1), lambda: list_for("a", b=2), lambda: list_for((1, 2)), list_for, list_for.cache_clear]
+
+
+def use_cache(kept, number):
+    if (found := CALLS[int(number)]()) is not None:
+        found.append(number)
+        kept.append(len(found))
+
+
+def test_each_live_node_has_the_entries_that_a_process_of_its_own_would_have():
+    numbers = {name: Random(name).choices("01230123012301234", k=60) for name in "ab"}
+    expected = {name: [] for name in numbers}
+    for name, kept in expected.items():
+        for number in numbers[name]:
+            use_cache(kept, number)
+        list_for.cache_clear()
+    system = ObjectSystem(["a", "b"], lambda _name, _node: [], on_message=lambda kept, _, one: use_cache(kept, one))
+    nodes = system.live()
+    states = dict(nodes.begin(0))
+
+    for pair in zip(*numbers.values(), strict=True):
+        for name, number in zip(numbers, pair, strict=True):
+            states[name] = nodes.step(0, name, states[name], Deliver("a", number), "").state
+
+    assert {name: system.read(state, list) for name, state in states.items()} == expected
+    nodes.close()
 
 
 class Slotted:
@@ -214,7 +248,7 @@ def use_late_cache(kept):
 
 
 def test_a_cache_that_live_nodes_lose_rules_out_a_pass(tmp_path, monkeypatch):
-    (tmp_path / "late_cache.py").write_text("import functools\nsquare = functools.lru_cache(4)(lambda x: x * x)")
+    (tmp_path / "late_cache.py").write_text("import functools\nsquare = functools.lru_cache(4, True)(lambda x: x * x)")
     monkeypatch.syspath_prepend(tmp_path)
     system = ObjectSystem(["a"], lambda _name, _node: [], events={"go": use_late_cache})
 
