@@ -1,10 +1,15 @@
-"""Unpickles the checkpoint of another release, whose classes may have moved or gained fields since."""
+"""Unpickles the checkpoint of another release, whose classes may have moved or gained fields since.
+
+A checkpoint names the classes of states, messages, events and monitors' states, and the functions that a `__reduce__`
+returns. It names no other function: of a property, it has only the name.
+"""
 
 from __future__ import annotations
 
 import pickle
 import re
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, Final
 
@@ -20,6 +25,8 @@ _RENAMED_MODULES: Final = {  # these have changed their name, or several modules
     "checker.raft.timers": "checker.raft.builtin.timers",
 }
 _GROWN_CLASSES: Final = {  # a missing field gets its default, which must be a constant
+    "checker.history": ("OpenCall",),
+    "checker.objects.steps.timed_event": ("TimedEvent",),
     "checker.objects.world.network.packets": ("Datagram", "Segment"),
     "checker.raft.adapter.properties": ("_Commit", "_Seen"),
     "checker.raft.view": ("ServerView",),
@@ -37,6 +44,12 @@ class _Edition:
         return opt_out
 
 
+_REPLACED: Final[dict[tuple[str, str], Any]] = {  # these classes and functions are gone
+    ("checker.model.editions", "Edition"): _Edition,
+    ("checker.raft.simulation.uninferred", "without_inference"): attrgetter("without_inference"),
+}
+
+
 class CheckpointUnpickler(pickle._Unpickler):
     """The unpickler that is written in Python. It is slow, but only it can change a state before an object gets it."""
 
@@ -45,8 +58,8 @@ class CheckpointUnpickler(pickle._Unpickler):
 
     def find_class(self, module: str, name: str) -> Any:
         """Return the class or function that *module* had under *name*."""
-        if (module, name) == ("checker.model.editions", "Edition"):
-            return _Edition
+        if (module, name) in _REPLACED:
+            return _REPLACED[module, name]
         try:
             return super().find_class(module, name)
         except ImportError, AttributeError:

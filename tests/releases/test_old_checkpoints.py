@@ -11,12 +11,15 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from attrs import asdict, fields
 
 from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
 from checker.engine.store.checkpoints import FORMAT, CheckpointWriter, StaleCheckpointError
 from checker.errors import UsageError
+from checker.history import Call, OpenCall
 from checker.objects.ground.values import FrozenDict
 from checker.objects.memory.paths import contents
+from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.views.object_view import ObjectView
 from checker.stored.checkpoints import CheckpointUnpickler
 from checker.workloads.maelstrom.protocol import JsonMessage
@@ -60,6 +63,25 @@ def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
         assert resumed == fresh and RESTARTS[commit].get(name, "") in notice, name
 
 
+@pytest.mark.parametrize(
+    "name", ["options", "application", "adapter", "factory", "without_inference", "files", "service"]
+)
+def test_a_checkpoint_of_the_last_release_is_continued(name, tmp_path):
+    for folder in (FILES / "programs", EXAMPLES):
+        shutil.copytree(folder / "029bdbcb", tmp_path, dirs_exist_ok=True)
+    upgrade(tmp_path)
+    with tarfile.open(tmp_path / "checkpoints.tar.xz") as archive:
+        archive.extractall(tmp_path)
+
+    command, environment = [sys.executable, "searches.py", name], os.environ | {"RAFTFRAME_SECOND_PROCESS": "off"}
+    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+
+    assert done.returncode == 0, done.stderr
+    assert not (tmp_path / name / "again").exists()  # the folder of a search that begins again
+    resumed, fresh = json.loads(done.stdout)
+    assert resumed == fresh
+
+
 def unpickle(data):
     return CheckpointUnpickler(io.BytesIO(data)).load()
 
@@ -77,13 +99,21 @@ def test_a_class_that_is_gone_raises():
         unpickle(b"cchecker.objects.values\nGone\n.")
 
 
-def test_a_missing_field_gets_its_default_before_the_object_is_hashed(monkeypatch):
-    members = Configuration(("s1", "s2"))
+@pytest.mark.parametrize(
+    ("value", "new_field"),
+    [
+        (Configuration(("s1", "s2")), "addresses"),
+        (OpenCall(*[0] * len(fields(Call))), "may_be_forgotten"),
+        (TimedEvent("timer"), "due_within_s"),
+    ],
+)
+def test_a_missing_field_gets_its_default_before_the_object_is_hashed(value, new_field, monkeypatch):
+    old_state = {name: one for name, one in asdict(value, recurse=False).items() if name != new_field}
     with monkeypatch.context() as patch:
-        patch.setattr(Configuration, "__getstate__", lambda self: {"voters": self.voters})
-        data = pickle.dumps({members})
+        patch.setattr(type(value), "__getstate__", lambda _: old_state)
+        data = pickle.dumps({value})
 
-    assert unpickle(data) == {members}
+    assert unpickle(data) == {value}
 
 
 def test_an_edition_becomes_the_names_that_it_leaves_out():
@@ -153,6 +183,15 @@ def test_the_default_preemption_restarts_the_search_of_an_older_release(release,
         writer.load()
 
     assert type(raised.value) is error
+
+
+def test_the_budgets_of_a_checkpoint_may_have_another_order(tmp_path):
+    latest = {"format": FORMAT, "number": 1, "release": "0.9.0", "asked": {"bounds": "tears=1, drops=0, repairs=1"}}
+    (tmp_path / "latest.json").write_text(json.dumps(latest))
+    (tmp_path / "learnt-1.pickle").write_bytes(pickle.dumps({"levels": [1]}))
+    writer = CheckpointWriter(Checkpoint(folder=tmp_path, resume=True), {"bounds": "repairs=1, tears=1"})
+
+    assert writer.load() == {"levels": [1]}
 
 
 class Journal:

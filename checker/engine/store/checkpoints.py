@@ -26,7 +26,6 @@ from __future__ import annotations
 import json
 import logging
 import pickle
-import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -191,7 +190,7 @@ class CheckpointWriter:
         differing = {
             name: f"{name} was {made_for[name]}, and is {self._description[name]}"
             for name in sorted(names)
-            if _without_zeros(made_for[name]) != _without_zeros(self._description[name])
+            if _comparable(name, made_for[name]) != _comparable(name, self._description[name])
         }
         told, is_own = "; ".join(differing.values()), (version, release) == (FORMAT, RELEASE)
         defaults = {"properties", "network"}
@@ -209,13 +208,18 @@ class CheckpointWriter:
         return {what: self._place.folder / name for what, name in names.items()}
 
 
-def _without_zeros(description: str) -> list[str]:
-    return [part for part in description.split(", ") if not re.fullmatch(r"[^=]+=0", part)]
+def _comparable(name: str, description: str) -> object:
+    return _allowed(description) if name == "bounds" else description
+
+
+def _allowed(bounds: str) -> set[str]:
+    """Return the budgets above 0. Another release may list them in another order, and has other ones at 0."""
+    return {part for part in bounds.split(", ") if not part.endswith("=0")} - {"none"}
 
 
 def _adds_default_preemption(old: str, new: str) -> bool:
     """Check whether the *new* bounds differ from the *old* ones only by the preemption that a search has by default."""
-    return sorted(_without_zeros(new)) == sorted({*_without_zeros(old), f"{PREEMPTIONS}=1"} - {"none"})
+    return _allowed(new) == {*_allowed(old), f"{PREEMPTIONS}=1"}
 
 
 def _latest(folder: Path) -> dict[str, Any] | None:
