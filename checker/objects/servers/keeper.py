@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 _LONGEST_FOLDER = 60  # characters; the path of a Unix socket has at most 107
@@ -70,11 +70,17 @@ class Keeper:
             self._process = None
 
 
+@cache
+def _listing(folder: str) -> list[os.DirEntry[str]]:
+    """Return the entries of a folder that never changes. Each remembers its status."""
+    return [*os.scandir(folder)]
+
+
 def _restore(template: str, folder: str) -> None:
     """Make *folder* equal to *template*. A copy keeps the time of its file, so only a write makes the times differ."""
     Path(folder).mkdir(mode=0o700, exist_ok=True)
     present = {entry.name: entry for entry in os.scandir(folder)}
-    for wanted in os.scandir(template):
+    for wanted in _listing(template):
         found = present.pop(wanted.name, None)
         if wanted.is_dir():
             _restore(wanted.path, f"{folder}/{wanted.name}")

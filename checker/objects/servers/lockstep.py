@@ -1,7 +1,7 @@
 """Runs a real server in lock step with a simulation. Its state is a `ServerMoment`: the inputs that it has had.
 
-The server's clock is frozen at the time of its node. It gets one request at a time, and runs until all its processes
-sleep. So its answers depend only on its inputs, and each moment keeps them. If a search continues from an earlier
+The server's clock is frozen at the time of its node. It gets one request at a time, and runs until it has nothing
+to do. So its answers depend only on its inputs, and each moment keeps them. If a search continues from an earlier
 moment, the server starts again from the files of its setup, and repeats the inputs. Each answer must then be as before.
 
 A kind of server is a subclass of `RealServer` and one of `RealSession`.
@@ -37,6 +37,7 @@ from checker.objects.world.network.packets import Label
 LONGEST_TEXT: Final = 240  # characters of a request or a reply in a report
 _PATIENCE_S: Final = 120  # for one request; an endless script or query would never sleep
 _LONGEST_PAUSE_MS: Final = 16  # between two looks at a busy server; its answer ends a pause
+_USUAL_ANSWER_MS: Final = 4  # A request that takes longer may be waiting, which only a look at the processes shows.
 _KEPT_MOMENTS: Final = 20_000  # that no state refers to; a shrinking run meets them again
 
 
@@ -87,7 +88,12 @@ class RealSession(ABC):
         self.inbox = self.received = b""
         self.is_abandoned = self.has_ended = False  # by the client, and by the server
         self.may_commit = False  # the input has come that its output `commit` has asked for
+        self.is_at_rest = True  # it has its whole answer, and no other session can make the server send to it
         self.deadline: float | None = None
+
+    @abstractmethod
+    def has_last_answer(self) -> bool:
+        """Check whether `received` ends all that the server sends before the next request. If in doubt, say no."""
 
     @abstractmethod
     def advance(self, now: float) -> bool:
@@ -103,6 +109,7 @@ class RealSession(ABC):
 
     def send(self, data: bytes) -> None:
         """Send *data* to the server, unless that has closed the connection."""
+        self.is_at_rest = False
         with suppress(ConnectionError):
             self.socket.sendall(data)
 
@@ -113,6 +120,7 @@ class RealSession(ABC):
         except ConnectionError:
             data = b""
         self.received, self.has_ended = self.received + data, not data
+        self.is_at_rest = bool(data) and self.has_last_answer()
 
     def close(self) -> None:
         """End the connection, even if a fork of this process has inherited it."""
@@ -263,8 +271,20 @@ class RealServer(ABC):
 
     def _run(self, now: float) -> None:
         """Let the sessions take turns, until none has anything to send."""
-        while any(self._advance(session, now) for session in [*self._sessions.values()] if session.number):
-            self._settle()
+        while one := next((one for one in [*self._sessions.values()] if one.number and self._advance(one, now)), None):
+            if not self._comes_to_rest(one):
+                self._settle()
+
+    def _comes_to_rest(self, session: RealSession) -> bool:
+        """Receive an answer that can concern no other session, or return False. `_settle` is the slow twin."""
+        others = (one for one in self._sessions.values() if one is not session)
+        if session.number not in self._sessions or not all(one.is_at_rest for one in others):
+            return False
+        poll = select.poll()
+        poll.register(session.socket, select.POLLIN)
+        while not (session.is_at_rest or session.has_ended) and poll.poll(_USUAL_ANSWER_MS):
+            session.receive()
+        return session.is_at_rest
 
     def _advance(self, session: RealSession, now: float) -> bool:
         if session.advance(now):
@@ -310,7 +330,8 @@ class RealServer(ABC):
         weakref.finalize(self, _end, self._owner, self._keeper, self._sessions)
         _KEEPERS.add(self._keeper)
         self._folder = Path(self._answer())
-        self._write("clock", b"")
+        self._clock = os.open(self._write("clock", b""), os.O_WRONLY | os.O_NOFOLLOW)
+        weakref.finalize(self, os.close, self._clock)
         self._write("faketime.so", faketime)
 
     def _write(self, name: str, data: bytes) -> Path:
@@ -350,8 +371,8 @@ class RealServer(ABC):
             "TZ": "UTC",
             **self._environment,
         }
+        self._close_sessions()  # PostgreSQL would accept a pending connection while it stops, and wait for its login.
         self._pid: int = self._call("start", self._command(), environment, self._template)
-        self._close_sessions()
         for attempt in range(100):  # It may sleep for a moment before it listens.
             time.sleep(attempt / 1000)
             self._settle()
@@ -375,9 +396,8 @@ class RealServer(ABC):
     def _set_clock(self, now: float, moment: ServerMoment) -> None:
         """Freeze the clock a microsecond later for each input, because no two real transactions have the same time."""
         seconds, micros = divmod(round(now * 1e6) + moment.depth, 10**6)
-        self._now, file = now, os.open(self._folder / "clock", os.O_WRONLY | os.O_NOFOLLOW)
-        os.write(file, f"{time.strftime('%Y-%m-%d %H:%M:%S', time.gmtime(seconds))}.{micros:06}5\n".encode())
-        os.close(file)
+        self._now, date = now, time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(seconds))
+        os.pwrite(self._clock, f"{date}.{micros:06}5\n".encode(), 0)
 
 
 def _proc(path: str) -> bytes:
@@ -413,9 +433,9 @@ _KEEPERS: Final = weakref.WeakSet[subprocess.Popen[bytes]]()
 def _end(owner: int, process: subprocess.Popen[bytes], sessions: Mapping[int, RealSession]) -> None:
     if owner == os.getpid():
         with outside():
-            process.communicate()
             for session in sessions.values():
                 session.close()
+            process.communicate()
 
 
 def _disown_keepers() -> None:

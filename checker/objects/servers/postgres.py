@@ -29,14 +29,15 @@ _SETTINGS: Final = {
     "synchronous_commit": "on",
     "autovacuum": "off",
     "max_parallel_workers": "0",
+    "max_worker_processes": "0",
+    "shared_preload_libraries": "",  # Their background workers would not run.
     "max_logical_replication_workers": "0",
     "bgwriter_lru_maxpages": "0",
     "idle_session_timeout": "0",
     "dynamic_shared_memory_type": "mmap",
 }
-_DEFAULTS: Final = {  # Most of these shorten the start, which each run repeats.
-    **dict.fromkeys(("jit", "huge_pages", "track_counts", "track_activities", "update_process_title"), "off"),
-    **dict.fromkeys(("max_wal_senders", "max_replication_slots", "max_worker_processes"), "0"),
+_DEFAULTS: Final = {  # Most of these shorten the start, which each run repeats. None of those changes an answer.
+    **dict.fromkeys(("jit", "huge_pages", "update_process_title"), "off"),
     "max_files_per_process": "64",
     "shared_buffers": "4MB",
     "timezone": "UTC",
@@ -52,22 +53,27 @@ _UUID: Final = (
 )
 _DEFINITIONS: Final = """
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef UNION ALL SELECT definition FROM pg_views WHERE schemaname
-NOT IN ('pg_catalog', 'information_schema') UNION ALL SELECT prosrc FROM pg_proc WHERE oid >= 16384 AND oid
-NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e') UNION ALL SELECT unnest(setconfig) FROM pg_db_role_setting"""
+NOT IN ('pg_catalog', 'information_schema') UNION ALL SELECT pg_get_functiondef(oid) FROM pg_proc WHERE oid >= 16384
+AND prokind <> 'a' AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e')
+UNION ALL SELECT unnest(setconfig) FROM pg_db_role_setting"""
 _EMPTY_UNLOGGED: Final = """
 DO $$ DECLARE names text := (SELECT string_agg(oid::regclass::text, ',') FROM pg_class
 WHERE relpersistence = 'u' AND relkind = 'r'); BEGIN IF names > '' THEN EXECUTE 'TRUNCATE ' || names; END IF; END $$"""
 _REFUSED: Final = re.compile(
     r"\b(?:(?:pg_backend_pid|pg_(?:terminate|cancel)_backend|pg_blocking_pids|gen_random_bytes|gen_salt|uuidv7"
-    r"|uuid_generate_v1\w*|pgp_\w+_encrypt\w*|dblink\w*)(?=\s*\()|pg_stat_\w+|synchronous_commit|idle_session_timeout"
+    r"|uuid_generate_v1\w*|pgp_\w+_encrypt\w*|dblink\w*|pg_\w*(?:replication|logical)_\w+)(?=\s*\()"
+    r"|pg_stat(?:io)?_\w+|synchronous_commit|idle_session_timeout"
     r"|TABLESAMPLE|(?:TO|FROM)\s+PROGRAM(?=\s+')|CREATE\s+(?:DATABASE|SERVER|SUBSCRIPTION))\b",
     re.IGNORECASE,
 )
+_QUOTED: Final = re.compile(r"\"(pg_\w+)\"|\"[^\"]*\"|'[^']*'(?<!commit')")  # An ORM quotes the server's names too.
+_LISTEN: Final = re.compile(r"(?i)\bLISTEN\b")
 _PURE: Final = "COUNT|SUM|MIN|MAX|AVG|COALESCE|UPPER|LOWER|NOW|EXISTS|ANY|IN|AND|OR|NOT|ON|FROM|WHERE|SELECT"
 _WRITES: Final = re.compile(  # Any other function may write or lock.
     rf"(?i)(INSERT|UPDATE|DELETE|MERGE|WITH|EXECUTE)\b|SELECT\b.*(\b(?!({_PURE})\b)\w+\"? ?\(| FOR )"
 )
 _ENDS_TRANSACTION: Final = re.compile(r"(?i);\s*(BEGIN|START|COMMIT|END|ROLLBACK|ABORT|PREPARE)\b")
+_READY: Final = b"Z\0\0\0\5"  # ReadyForQuery, without its status
 _LOOK_S: Final = 1.001  # between two looks of a waiting statement at the clock; `deadlock_timeout` is a second
 _ENCRYPTION: Final = (struct.pack("!i", 80877103), struct.pack("!i", 80877104))
 
@@ -94,6 +100,7 @@ class Postgres(RealServer):
     ) -> None:
         super().__init__(setup, config, port, program)
         self._user, self._database, self._own_database = str(user), str(database or user), "postgres"
+        self._has_listeners = False  # in any run so far, or in a function
         for name in self._config.keys() & {*_SETTINGS, "unix_socket_directories"}:
             raise UsageError(f"config has {name}, which raftframe has to set itself: leave it out")
 
@@ -118,10 +125,14 @@ class Postgres(RealServer):
         self._run_setup(self._ask, clock_s=self._ask("SELECT extract(epoch FROM now())")[0][0])
         self._control_uuids()  # of extensions
         for (text,) in self._ask(_DEFINITIONS):
-            _require_known(text)
+            self._note_sql(text)
         for name in {"template0", "template1"} - {self._database}:  # Each run would have to look at their files.
             self._ask(f"ALTER DATABASE {name} IS_TEMPLATE false")
             self._ask(f"DROP DATABASE {name}")
+
+    def _note_sql(self, sql: str) -> None:
+        _require_known(sql)
+        self._has_listeners |= bool(_LISTEN.search(sql))
 
     def _control_uuids(self) -> None:
         """Replace the functions for random UUIDs. A built-in one is found by its number, so it has to make room."""
@@ -201,8 +212,12 @@ class Postgres(RealServer):
 
 
 def _require_known(sql: str) -> None:
-    if found := _REFUSED.search(re.sub(r"\"[^\"]*\"|'[^']*'(?<!commit')", "''", sql)):
-        raise CannotCheckError(f"Postgres got {found[0]}, which raftframe does not control: replace it during the test")
+    if found := _REFUSED.search(_QUOTED.sub(lambda quoted: quoted[1] or "''", sql)):
+        raise _uncontrolled(found[0])
+
+
+def _uncontrolled(name: str) -> CannotCheckError:
+    return CannotCheckError(f"Postgres got {name}, which raftframe does not control: replace it during the test")
 
 
 class _PostgresSession(RealSession):
@@ -230,7 +245,7 @@ class _PostgresSession(RealSession):
     def _exchange(self, data: bytes) -> list[PostgresMessage]:
         """Return the answer to a request that cannot wait for a lock."""
         self.send(data)
-        while not (self.has_ended or self.received[-6:-1] == b"Z\0\0\0\5"):
+        while not (self.has_ended or self.received[-6:-1] == _READY):
             self.receive()
         messages, self.received = wire.split(self.received)
         return messages or [PostgresMessage(b"E")]
@@ -244,6 +259,13 @@ class _PostgresSession(RealSession):
                 answer[place] = PostgresMessage(b"K", struct.pack("!ii", self.number, 0))
                 self._exchange(wire.hidden_statement(f"SELECT setseed({self.number / 1e9})"))
         return answer
+
+    def has_last_answer(self) -> bool:
+        prepares = [one.kind for one in self._request] == [b"P", b"D", b"H"]  # as asyncpg does
+        if self._server._has_listeners or not (prepares or self.received[-6:-1] == _READY):
+            return False
+        messages, rest = wire.split(self.received)
+        return not rest and messages[-1].kind in (b"Tn" if prepares else b"Z")
 
     @property
     def is_waiting(self) -> bool:
@@ -289,6 +311,9 @@ class _PostgresSession(RealSession):
                     session.signal(signal.SIGINT)
         else:
             _require_known(" ".join(first.texts))
+            words = first.body[4:].decode(errors="replace").split("\0")
+            if dict(zip(words[::2], words[1::2], strict=False)).get("replication", "0") not in ("0", "false", "off"):
+                raise _uncontrolled("a connection for replication")
             answer = self.log_in(first)
             if (fields := wire.error_fields(answer[-1])).get("C") in ("28000", "3D000"):
                 raise CannotCheckError(f"Postgres says: {fields['M']}; write Postgres(user=..., database=...)")
@@ -298,7 +323,7 @@ class _PostgresSession(RealSession):
         self._running = [*wire.executions(request, self._statements)]
         texts = [one.statement.sql for one in self._running]
         for text in texts:
-            _require_known(text)
+            self._server._note_sql(text)
         is_whole = self.status == b"I" and request[-1].kind in (b"Q", b"S")
         writes = bool(texts) and all(map(_WRITES.match, texts)) and not any(map(_ENDS_TRANSACTION.search, texts))
         self._is_wrapped = is_whole and writes and not wire.is_routine(self._running)

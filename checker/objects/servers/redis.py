@@ -67,6 +67,7 @@ _REFUSED: Final = re.compile(
 )
 _REFUSED_IN_SCRIPT: Final = re.compile(rb"(?i)call\(\s*['\"](%s|INFO)['\"]" % _UNCONTROLLED)
 _ROUTINE: Final = re.compile(rb"HELLO|AUTH|SELECT|CLIENT|SCRIPT|COMMAND")
+_BETWEEN_SESSIONS: Final = re.compile(rb"[PS]?(UN)?SUBSCRIBE|CLIENT (TRACKING|KILL|UNBLOCK)|QUIT")
 _BLOCKING: Final = re.compile(rb"B([LR]POP|ZPOPM..|RPOPLPUSH|LMOVE|[LZ]MPOP)")
 _STABLE_INFO: Final = re.compile(rb"(?m)^(?:\w+_version|\w+_mode|role|cluster_enabled|loading|db\d+):[\w.=]*")
 _SETTINGS: Final = {
@@ -79,6 +80,7 @@ _SETTINGS: Final = {
     **{f"{kind}-max-listpack-{what}": "100000000" for kind in ("hash", "zset") for what in ("entries", "value")},
 }  # A listpack keeps its order.
 _PERSISTENCE: Final = {"appendonly": "no", "appendfsync": "everysec", "save": "3600 1 300 100 60 10000"}
+_CLOCK_SAMPLES: Final = 16  # Valkey reads the frozen clock now and then, and adds its counter only in between.
 _UNSYNCED_S: Final = {"always": 0, "everysec": 2, "no": 30}
 
 
@@ -122,11 +124,16 @@ class Redis(RealServer):
 
     def _create(self) -> None:
         self._program = program = REDIS.require(self._program)
-        # Valkey adds the processor's real counter to the time of day, unless it misses this flag of the processor.
+        # Valkey adds the processor's real counter to the time of day, unless it misses this flag of an x86.
         if b"constant_tsc" in (code := program.read_bytes()):
             self._program = self._write(program.name, code.replace(b"constant_tsc", b"constant_off"))
             self._environment["LD_LIBRARY_PATH"] = str(program.resolve().parent.with_name("lib"))
         self._launch()
+        if len({tuple(self._ask("TIME")) for _ in range(_CLOCK_SAMPLES)}) > 1:
+            raise self._refusal(
+                f"({program}) reads a clock that libfaketime cannot stop, such as the processor's counter: name a "
+                "redis-server as `program`, and let TMPDIR name a folder whose programs may run"
+            )
         self._run_setup(
             lambda text: [self._ask(*words) for words in map(shlex.split, text.splitlines()) if words],
             clock_s=int(self._ask("TIME")[0]),
@@ -177,6 +184,12 @@ class _RedisSession(RealSession):
         self._aliases = server._aliases
         self._asked: list[bytes] = []  # the command that awaits its reply
         self._replies, self._is_routine = b"", True
+        self._affects_others = False  # or they affect it, by other means than the data
+
+    def has_last_answer(self) -> bool:
+        with suppress(ValueError):
+            return not self._affects_others and _decode(self.received, 0)[1] == len(self.received)
+        return False
 
     def advance(self, now: float) -> bool:
         if self.received:
@@ -186,6 +199,7 @@ class _RedisSession(RealSession):
         if not (self._asked or self.has_ended):
             for words, end in _commands(self.inbox):
                 self._asked, self.inbox = [words[0].upper(), *words[1:]], self.inbox[end:]
+                self._affects_others |= bool(_BETWEEN_SESSIONS.match(b" ".join(words[:2]).upper()))
                 self.send(_encode(self._controlled(self._asked)))
                 if timeout_s := _timeout_s(self._asked):
                     self.deadline = now + timeout_s + 0.002  # Redis counts whole milliseconds, and waits one more.

@@ -13,6 +13,7 @@ from checker.workloads import Service, UniqueIds
     [
         (lambda: Postgres(["CREATE TABLE t ()"]), "setup is .* one text, or a function"),
         (lambda: Postgres(config={"listen_addresses": "*"}), "config has listen_addresses"),
+        (lambda: Postgres(config={"shared_preload_libraries": "pg_cron"}), "config has shared_preload_libraries"),
         (lambda: Postgres(config="fsync=on"), "write a dict"),
         (lambda: Redis(config={"maxmemory": 1}), "config has maxmemory='1'; Redis takes appendonly"),
         (lambda: Redis(port="6379"), "port is '6379'"),

@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -13,10 +14,16 @@ import pytest
 from checker import Redis
 from checker.errors import CannotCheckError
 from checker.objects.audit.children import fork
+from checker.objects.servers.programs import REDIS
 
 from .talking import Talk
 
 pytestmark = pytest.mark.always
+OTHER_USER = 1  # daemon; it keeps one capability, because only root may be allowed to read Python's own files
+WITHOUT_ROOT = [
+    *("setpriv", f"--reuid={OTHER_USER}", f"--regid={OTHER_USER}", "--clear-groups"),
+    *("--inh-caps=+dac_override", "--ambient-caps=+dac_override"),
+] * (os.geteuid() == 0)
 PROGRAM = """
 import time
 from checker import Postgres, Redis
@@ -43,11 +50,20 @@ def is_running(pid):
         return False
 
 
-@pytest.mark.parametrize(("kind", "number"), [("Redis", signal.SIGINT), ("Postgres", signal.SIGKILL)])
-def test_a_signal_leaves_no_process_and_no_file(kind, number):
+@pytest.mark.parametrize(
+    ("kind", "number", "prefix"),
+    [
+        ("Redis", signal.SIGINT, []),
+        ("Postgres", signal.SIGKILL, []),
+        ("Redis", signal.SIGKILL, WITHOUT_ROOT),
+        ("Postgres", signal.SIGTERM, WITHOUT_ROOT),
+    ],
+)
+def test_a_signal_leaves_no_process_and_no_file(kind, number, prefix):
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-    with subprocess.Popen([sys.executable, "-c", PROGRAM.format(kind)], text=True, **pipes) as owner:
+    with subprocess.Popen([*prefix, sys.executable, "-Bc", PROGRAM.format(kind)], text=True, **pipes) as owner:
         folder, *pids = owner.stdout.readline().split()
+        assert Path(folder).stat().st_uid == OTHER_USER if prefix else Path(folder).stat().st_uid != 0
         assert Path(folder).stat().st_mode & 0o777 == 0o700
         owner.send_signal(number)
         owner.wait()
@@ -69,6 +85,16 @@ def test_a_fork_starts_its_own_server_on_the_same_setup():
 
     assert os.waitpid(pid, 0)[1] == 0
     assert talk.command("a", "INCR", "n") == ["a: reply 7"]
+
+
+def test_a_server_whose_clock_runs_on_is_refused():
+    with tempfile.NamedTemporaryFile("w", delete_on_close=False) as program:
+        program.write(f'#!/bin/sh\nFAKETIME="@2001-09-09 01:46:40" exec {REDIS.require()} "$@"\n')
+        program.close()
+        Path(program.name).chmod(0o755)
+
+        with pytest.raises(CannotCheckError, match="reads a clock that libfaketime cannot stop"):
+            Talk(Redis(program=program.name))
 
 
 def test_a_setup_function_reaches_no_other_server():

@@ -4,6 +4,7 @@ import pytest
 
 from checker import Postgres
 from checker.errors import CannotCheckError
+from checker.objects.servers.lockstep import RealServer
 from checker.objects.servers.postgres_wire import PostgresMessage
 
 from .applications import DB
@@ -135,11 +136,52 @@ def test_random_values_and_times_repeat_but_differ_from_each_other():
 
 @pytest.mark.parametrize(
     ("sql", "name"),
-    [("SELECT pg_backend_pid()", "pg_backend_pid"), ("SET synchronous_commit = off", "synchronous_commit")],
+    [
+        ("SELECT pg_backend_pid()", "pg_backend_pid"),
+        ("SET synchronous_commit = off", "synchronous_commit"),
+        ('SELECT "state" FROM "pg_stat_activity"', "pg_stat_activity"),
+        ("TABLE pg_statio_user_tables", "pg_statio_user_tables"),
+        ("SELECT pg_create_physical_replication_slot('s')", "pg_create_physical_replication_slot"),
+        ("SELECT pg_logical_slot_get_changes('s', NULL, NULL)", "pg_logical_slot_get_changes"),
+    ],
 )
 def test_an_uncontrolled_request_is_refused_by_name(sql, name):
     with pytest.raises(CannotCheckError, match=f"Postgres got {name}, which raftframe does not control"):
         Talk(DB).sql("a", sql)
+
+
+def test_a_connection_for_replication_is_refused():
+    with pytest.raises(CannotCheckError, match="got a connection for replication"):
+        Talk(DB).give("data", "a", bytes(PostgresMessage(b"", b"\0\3\0\0user\0postgres\0replication\0database\0\0")))
+
+
+def test_dynamic_sql_sees_the_real_activity():
+    sql = "SELECT query_to_xml('SELECT state FROM pg_stat_activity', true, false, '')::text LIKE '%>active<%'"
+    talk = Talk(DB)
+    talk.sql("a", "BEGIN")
+
+    assert talk.sql("a", sql) == ["a: reply [(True,)]"]
+
+
+def test_a_whole_answer_spares_the_look_at_the_processes_and_changes_nothing(monkeypatch):
+    talk, fast, answers = Talk(DB), RealServer._comes_to_rest, []
+    monkeypatch.setattr(DB, "_has_listeners", False)
+    monkeypatch.setattr("checker.objects.servers.lockstep._USUAL_ANSWER_MS", 100)
+    monkeypatch.setattr(RealServer, "_comes_to_rest", lambda *given: answers.append(fast(*given)) or answers[-1])
+    for client, sql in [
+        ("a", "BEGIN; UPDATE stock SET n = 7"),
+        ("b", "BEGIN; SELECT generate_series(1, 10000)::text ORDER BY 1"),
+        ("b", "UPDATE stock SET n = 8"),
+        ("a", "ROLLBACK"),
+        ("a", "LISTEN late"),
+        ("b", "NOTIFY late; COMMIT"),
+    ]:
+        last = talk.sql(client, sql)
+    monkeypatch.setattr(RealServer, "_comes_to_rest", lambda *_: False)
+
+    talk.repeat()
+
+    assert True in answers and "a: reply notification late ''" in last
 
 
 @pytest.mark.parametrize("sql", ["DELETE FROM stock", "COMMIT; DELETE FROM stock"])

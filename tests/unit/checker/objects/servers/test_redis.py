@@ -8,6 +8,7 @@ import redis
 from checker import Redis
 from checker.errors import CannotCheckError
 from checker.model.system import Local
+from checker.objects.servers.lockstep import RealServer
 
 from .talking import Play, Talk
 
@@ -122,3 +123,16 @@ def test_a_snapshot_keeps_the_writes_that_are_old_enough():
         play.take("db", Local("restart"))
 
         assert play.states["db"].query("GET", "n") == b"3"
+
+
+def test_a_whole_reply_spares_the_look_at_the_process_and_changes_nothing(monkeypatch):
+    talk, fast, answers = Talk(Redis()), RealServer._comes_to_rest, []
+    monkeypatch.setattr("checker.objects.servers.lockstep._USUAL_ANSWER_MS", 100)
+    monkeypatch.setattr(RealServer, "_comes_to_rest", lambda *given: answers.append(fast(*given)) or answers[-1])
+    for line in ("a SETRANGE k 300000 x", "a GET k", "b BLPOP q 0", "a RPUSH q 1", "b SUBSCRIBE c d", "a PUBLISH c 2"):
+        last = talk.command(*line.split())
+    monkeypatch.setattr(RealServer, "_comes_to_rest", lambda *_: False)
+
+    talk.repeat()
+
+    assert True in answers and "b: reply [message, c, 2]" in last
