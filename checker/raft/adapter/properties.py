@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import partial
-from itertools import pairwise
-from typing import Any, Final, NamedTuple
+from itertools import chain, pairwise
+from typing import Any, Final, NamedTuple, cast
 
 from attrs import evolve, frozen
 
@@ -93,7 +93,7 @@ def fails_own_vote(before: AdaptedServer, event: Event, step: Step) -> bool:
 
 
 def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
-    """Return the vote that *step* reveals in a message, or after a crash `last_kept_candidacy` with no candidate.
+    """Return the votes that *step* reveals in messages, or after a crash `last_kept_candidacy` with no candidate.
 
     A vote that nobody has heard of may be forgotten. If the server `follows_winner`, its name gets `_FOLLOWS`.
     It gets `_FAILED` if it `fails_own_vote`: requests for votes then imply no vote of its own in that term.
@@ -106,19 +106,23 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
         return actor, kept, None
     if fails_own_vote(then, event, step):
         return f"{actor}{_FAILED}", term, actor
+    votes: list[tuple[int, ActorId]] = []
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE and CRASHED_IN_WRITE in step.marks:
             continue  # a candidate may ask while it stores its own vote
-        if (message.type == REQUEST_VOTE and votes_for_itself(actor, now.view)) or (
-            message.type == VOTE and message.grant
-        ):
-            return actor, term if message.term is None else message.term, send.target if message.type == VOTE else actor
-    return None
+        is_own = message.type == REQUEST_VOTE and votes_for_itself(actor, now.view)
+        # Several tasks can send in one step. Their terms may differ, so only the first vote may lack its own.
+        if (is_own or (message.type == VOTE and message.grant)) and not (votes and message.term is None):
+            votes.append((term if message.term is None else message.term, actor if is_own else send.target))
+    return (actor, *chain.from_iterable(dict.fromkeys(votes))) if votes else None
 
 
 def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) -> MonitorMove:
-    voter, term, candidate = told
+    voter, term, candidate, *further = told
+    if further:
+        move = _remember_vote(votes, (voter, term, candidate))
+        return move if move.broken else _remember_vote(cast(Any, move.state), (voter, *further))
     if candidate is None:
         return MonitorMove(tuple(vote for vote in votes if not (vote[0] == vote[2] == voter and vote[1] > term)))
     if voter == f"{candidate}{_FAILED}":

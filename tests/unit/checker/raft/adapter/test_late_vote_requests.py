@@ -2,7 +2,7 @@
 
 import pytest
 
-from checker import RaftAdapter, Unbounded, check
+from checker import Bounds, RaftAdapter, Unbounded, check
 from examples import small_raft
 
 
@@ -29,3 +29,24 @@ def test_only_a_candidate_votes_twice_by_asking(kind, violated):
     report = check(raft, strategy=Unbounded(runs=10, workers=1, recovery=False))
 
     assert [found.property for found in report.violations] == violated
+
+
+class AsksAndGrants(small_raft.Server):
+    """Two tasks of a candidate send in one step."""
+
+    def on_request_vote(self, sender, **fields):
+        if self.role == "candidate":
+            self.tell(sender, "request_vote", index=len(self.log), log_term=self.term_at(len(self.log)))
+            self.tell(sender, "vote_reply", grant=True)
+        else:
+            super().on_request_vote(sender, **fields)
+
+
+def test_a_grant_counts_behind_a_request_of_the_same_step():
+    raft = RaftAdapter(
+        lambda names: small_raft.cluster(names, AsksAndGrants), server=small_raft.server, servers=3, trial=False
+    )
+
+    report = check(raft, bounds=Bounds({"timeouts": 2}))
+
+    assert [(found.property, len(found.schedule)) for found in report.violations] == [("one_vote_per_term", 3)]
