@@ -25,6 +25,7 @@ MOST_FAULTS: Final = 4
 _MOST_NAMED: Final = 3  # lost messages, and waits at each end of a long list
 _LONGEST_WHOLE_LOOP: Final = 12  # steps
 _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
+_MOST_UNFINISHED: Final = 60  # steps; about half of a database client's are folded as routine
 _FAULT_KINDS: Final = (*STARTS, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
 _FAULT_NAME: Final = re.compile(
     r"(?:crash|power_failure|fail write|fail file read|fail_call|refuse connect|time_jump|wipe|flip (?:log )?byte"
@@ -70,13 +71,14 @@ def looping_steps(trace: Trace) -> range:
 def waiting_lines(trace: Trace) -> dict[PythonLine, list[str]]:
     """Return the lines at which tasks and threads wait at the end of *trace*, each with its nodes.
 
-    A task that only sleeps or accepts connections is left out.
+    A task that only sleeps or accepts connections is left out, and so is a node that is down.
     """
     latest = {step.actor: step for step in trace.steps if step.actor is not None and step.after}
     return grouped(
         (line, actor)
         for actor in trace.actors
-        if actor in latest
+        if actor in latest and latest[actor].kind is not StepKind.CRASH
+        if latest[actor].after.get(actor, {}).get("role") != "down"
         for line in dict.fromkeys(latest[actor].source.waits())
         if not _IDLE.search(line.text)
     )
@@ -195,8 +197,20 @@ def idle_ranges(trace: Trace) -> list[range]:
     loop = looping_steps(trace)
     notable = [number for number in range(trace.faults_end + 1, loop.start) if _is_notable(trace, number)]
     shown = {*_distinct(trace, notable, messages), *list(trace.departures)[:1], *key_steps(trace), last}
+    shown.update(_unfinished_work(trace))
     shown.update(loop if len(loop) <= _LONGEST_WHOLE_LOOP else _distinct(trace, loop, messages))
     return stretches(number for number in range(trace.faults_end + 1, last) if number not in shown)
+
+
+def _unfinished_work(trace: Trace) -> range:
+    """Return the steps in which a service ends the calls that were under way when its faults ended, if they are few.
+
+    Shrinking removes each delivery that the recovery check makes too, so these steps may have the cause.
+    """
+    start = (trace.faults_end or 0) + 1
+    later = enumerate(trace.steps[start - 1 :], start)
+    end = next((at for at, step in later if "client_call" in step.marks or step.name.startswith("timer")), start)
+    return range(start, start if trace.logs or end - start > _MOST_UNFINISHED else end)
 
 
 def stretches(numbers: Iterable[int]) -> list[range]:

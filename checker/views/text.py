@@ -30,13 +30,13 @@ from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
-from checker.model.faults.write_faults import NOT_ON_EXT4
+from checker.model.faults.write_faults import CRASHED_IN_WRITE, LOSES_WRITES, NOT_ON_EXT4, WRITE_FAILED, faulty_write
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.grouping import grouped
 from checker.stored.traces import is_generated_title
 from checker.traces.departures import without_rules
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
-from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, named_losses, stretches
+from checker.traces.hangs import hang_lines, idle_ranges, is_fault, looping_steps, named_losses, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
 from checker.traces.quotes import (
     SHORT_RUN,
@@ -288,9 +288,11 @@ class _Table:
         return (number for number in steps if number not in shown and number not in calls)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
-        """Check whether a step delivers a segment without data, and changes no field."""
+        """Check whether a step delivers a segment without data, changes no field, and answers no client."""
         step = moment.step
-        if step is None or step.kind is not StepKind.DELIVER or step.outputs or step.printed or step.lost:
+        if step is None or step.kind is not StepKind.DELIVER or step.outputs or step.printed or is_fault(step):
+            return False
+        if any(sent.target in self.clients for sent in step.sent):
             return False
         message = self.messages.get(step.message or 0)
         return message is not None and message.is_connection_event and not moment.changes
@@ -507,6 +509,25 @@ def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_
         for number, step in enumerate(trace.steps, 1)
         if trace.violations and NOT_ON_EXT4 in step.marks
     )
+    yield from styled(
+        f"note: SQLite's sync fails in step {number}, but after a restart it reads that commit from its WAL, although "
+        f"it is not on the disk. Run `PRAGMA wal_checkpoint` at the start, before you acknowledge anything"
+        for number in _revived_commits(trace)
+    )
+
+
+def _revived_commits(trace: Trace) -> list[int]:
+    """Return the step in which the sync of a WAL fails, if its node restarts and later loses that file's writes."""
+    failed: dict[str | None, tuple[int, bool]] = {}  # by node: the step, and whether it has restarted since
+    for number, step in enumerate(trace.steps if trace.violations else (), 1):
+        first, has_restarted = failed.get(step.actor, (0, False))
+        if has_restarted and re.search(rf"{LOSES_WRITES}\S+-wal\b", step.name):
+            return [first]
+        if re.fullmatch(r"sync of .+-wal", faulty_write(mark for mark in step.marks if mark == WRITE_FAILED)):
+            failed[step.actor] = number, CRASHED_IN_WRITE in step.marks
+        elif first and step.kind is StepKind.RESTART:
+            failed[step.actor] = first, True
+    return []
 
 
 def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterator[_Line]:

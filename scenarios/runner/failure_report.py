@@ -13,6 +13,7 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.model.describing.message_text import kind_of
 from checker.model.describing.tracebacks import details_of
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import is_fault, stretches
@@ -136,13 +137,23 @@ def steps_to(failure: Failure, trace: Trace, width: int) -> list[str]:
     milestones = {
         at if step.changes else (step.name, step.actor): at for at, step in earlier if _is_milestone(trace, at)
     }
-    shown.update(sorted(milestones.values())[-MOST_MILESTONES:], key_steps(blamed))
+    shown.update(sorted(milestones.values())[-MOST_MILESTONES:], key_steps(blamed), _first_arrivals(failure, trace))
     if not failure.is_property:  # no step violates a line such as `expect`
         trace = evolve(trace, violation=None)
     if not repeated:
         return step_lines(trace, shown, width)
     remark = f"steps like {repeated[0]} to {repeated[-1]} repeated until line {failure.line} failed"
     return step_lines(trace, shown, width, [remark])
+
+
+def _first_arrivals(failure: Failure, trace: Trace) -> list[int]:
+    """Return the first delivery of each kind of message that has left the field of a failed `expect` as it was."""
+    messages, first = messages_of(trace), dict[tuple[str, str], int]()
+    for number, step in enumerate(trace.steps if failure.check == "expect" else (), 1):
+        sent = messages.get(step.message or 0) if step.kind is StepKind.DELIVER else None
+        if number > failure.changed_at and sent and sent.target in failure.nodes and not sent.is_connection_event:
+            first.setdefault((sent.target, kind_of(sent.text)), number)
+    return [*first.values()][:MOST_MILESTONES]
 
 
 def repeated_steps(failure: Failure, trace: Trace) -> list[int]:

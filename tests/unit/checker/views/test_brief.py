@@ -10,9 +10,11 @@ import pytest
 from checker import Bounds, ObjectSystem, check
 from checker.model.describing.description import describe, differences
 from checker.model.describing.pickled import describe_pickled
-from checker.model.describing.source_lines import SURVIVED_ERROR
+from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
+from checker.model.faults.socket_faults import GAVE_UP
+from checker.model.faults.write_faults import WRITE_FAILED, FaultMark
 from checker.objects.ground.clock import Instant
-from checker.traces.hangs import hang_lines, idle_ranges
+from checker.traces.hangs import hang_lines, idle_ranges, waiting_lines
 from checker.traces.lines import fold_text
 from checker.traces.trace import FAULTS_END, ActorLog, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
@@ -263,3 +265,43 @@ def test_a_long_hang_shows_only_the_last_steps_of_its_faults():
     assert "steps 1 to 270: -v and the HTML trace show them" in brief
     assert "go270" not in brief and "go271" in brief
     assert "go270" in render_text(trace)
+
+
+@pytest.mark.parametrize(("kind", "role", "count"), [("local", "leader", 1), ("crash", "", 0), ("local", "down", 0)])
+def test_a_node_that_is_down_waits_nowhere(kind, role, count):
+    source = SimpleNamespace(waits=lambda: [PythonLine("node.py", 7, "serve")])
+    step = TraceStep(StepKind(kind), "go", "a", after={"a": {"role": role}}, source=source)
+
+    assert len(waiting_lines(Trace("", ("a",), {}, (step,)))) == count
+
+
+def test_a_hang_shows_how_the_calls_end_that_were_under_way():
+    arrivals = [TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2, 3)]
+    steps = local("ask", "BEGIN", "INSERT", "COMMIT"), *arrivals, *[local("timer")] * 4
+    trace = Trace("", ("a", "b"), {}, steps, Violation("recovers", "stuck", 8), {FAULTS_END: "1"}, loop=7)
+
+    assert idle_ranges(trace) == [range(5, 8)]
+
+
+@pytest.mark.parametrize(("marks", "is_folded"), [((), True), ((GAVE_UP,), False)])
+def test_a_failed_connect_is_not_folded(marks, is_folded):
+    sent = tuple(SentMessage(number, "a", "b", "connect", is_connection_event=True) for number in (1, 2))
+    arrivals = [TraceStep(StepKind.DELIVER, "deliver", "b", one.number, marks=marks) for one in sent]
+    trace = Trace("", ("a", "b"), {"a": {}, "b": {}}, (TraceStep(StepKind.LOCAL, "go", "a", sent=sent), *arrivals))
+
+    assert ("connections open" in render_text(trace, brief=True)) == is_folded
+
+
+@pytest.mark.parametrize(
+    ("file", "between", "has_note"),
+    [("db-wal", "restart", True), ("db-wal", "local", False), ("log", "restart", False)],
+)
+def test_a_commit_that_sqlite_revives_after_a_failed_sync_gets_its_remedy(file, between, has_note):
+    steps = (
+        TraceStep(StepKind.LOCAL, "save", "a", marks=(FaultMark.at(WRITE_FAILED, f"sync of {file}"),)),
+        TraceStep(StepKind(between), between, "a"),
+        TraceStep(StepKind.CRASH, f"crash (loses writes to {file})", "a"),
+    )
+    trace = Trace("", ("a",), {"a": {}}, steps, Violation("promises_kept", "lost", 3))
+
+    assert ("wal_checkpoint" in render_text(trace, brief=True)) == has_note
