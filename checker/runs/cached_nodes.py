@@ -32,10 +32,13 @@ class _KnownStep(NamedTuple):
 
 
 class CachedNodes(LiveNodes):
-    """Runs *nodes* only for new steps, in one run at a time. Code that reads the state of a node raises StaleState."""
+    """Runs *nodes* only for new steps, in one run at a time. Code that reads the state of a node raises StaleState.
+
+    saved_steps: the steps that were looked up, and that no real node has had to take afterwards.
+    """
 
     def __init__(self, nodes: LiveNodes, rules: RunRules) -> None:
-        self._nodes, self._rules = nodes, rules
+        self._nodes, self._rules, self.saved_steps = nodes, rules, 0
         self._first: dict[ActorId, State] = {}
         self._trees: dict[ActorId, dict[Hashable, _KnownStep]] = {actor: {} for actor in rules.actors}
         self._next = dict(self._trees)
@@ -63,6 +66,7 @@ class CachedNodes(LiveNodes):
             known = self._next[actor][key] = _KnownStep(event, choice, lasting, {})
         elif known.step is not None:
             self._owed.setdefault(actor, []).append(known)
+            self.saved_steps += 1
         if known.step is not None:
             self._next[actor] = known.following
         return known.step
@@ -76,6 +80,7 @@ class CachedNodes(LiveNodes):
     def _take_new(self, run: int, actor: ActorId, event: Event, choice: str | int) -> Step | None:
         self._states = self._states or dict(self._nodes.begin(run))
         for known in self._owed.pop(actor, ()):
+            self.saved_steps -= 1
             step = self._take(run, actor, known.event, known.choice)
             if step is None or known.step is None or len(step.sends) != len(known.step.sends):
                 raise StaleState(f"{actor} did not repeat a step")

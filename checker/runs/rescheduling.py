@@ -69,10 +69,12 @@ class Rescheduler:
     """Follows the *recorded* schedule, which may be edited. New moves get numbers above *last_number*."""
 
     def __init__(self, recorded: Schedule, last_number: int) -> None:
-        self._recorded, self._numbers = recorded, count(last_number + 1)
+        self._recorded, self._numbers, self.moves = recorded, count(last_number + 1), recorded.moves
         self._waiting, self._names, self._faults = dict[int, set[_Key]](), set[_Key](), list[tuple[int, str]]()
         self._pending: dict[int, list[tuple[Timeout, int]]] = {}  # the timers of each node, with their names
         self._fired: dict[int, int] = {}
+        # The strategies avoid other work for a reason: to try a `timer` that has none, an adapter replays its server.
+        self._work = [kind for kind in recorded.work if any(move.kind == kind for move in recorded.moves)]
 
     def follow(self, run: Run, apply: Callable[[Move], None]) -> None:
         """Choose the moves of *run*, and let *apply* make each."""
@@ -133,7 +135,7 @@ class Rescheduler:
 
     def _deliver_unplanned(self, packet: Packet) -> None:
         self._deliver(packet, packet.move(DELIVER, next(self._numbers)))
-        for kind in self._recorded.work:
+        for kind in self._work:
             self._apply(Move(LOCAL, packet.target, next(self._numbers), Local(kind)))
 
     def _deliver_others(self, number: int) -> None:

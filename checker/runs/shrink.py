@@ -17,8 +17,9 @@ from itertools import combinations
 from typing import Final, NamedTuple
 
 from checker.model.environment import elapse_kind, elapsed_ms
+from checker.model.network import DISCONNECTS, DUPLICATES, FAULT_EVENTS
 from checker.model.system import ActorId, Local
-from checker.runs.moves import ENVIRONMENT, LOCAL, Move
+from checker.runs.moves import DISCONNECT, DUPLICATE, ENVIRONMENT, LOCAL, Move
 
 NEAR: Final = 6  # moves that are removed in pairs are at most so far apart; all pairs would take too long
 SMALLEST_CHUNK: Final = 4  # of idle moves; single ones are tried later in any case
@@ -202,6 +203,19 @@ def with_joined_waits(moves: Sequence[Move]) -> list[Move]:
         else:
             joined.append(move)
     return joined
+
+
+def lacking_events(moves: Sequence[Move], fewer: Sequence[Move]) -> set[str]:
+    """Return the names of the events of *moves* that are missing in *fewer*, if they all are of one sort.
+
+    Waits count only if none is left, since two of them may have been joined.
+    """
+    kept, of_network = {move.number for move in fewer}, {DUPLICATE: DUPLICATES, DISCONNECT: DISCONNECTS}
+    gone = (move for move in moves if move.number not in kept)
+    names = {FAULT_EVENTS[of_network[move.verb]] if move.verb in of_network else move.kind for move in gone} - {""}
+    if any(elapsed_ms(move.kind) for move in fewer):
+        names = {name for name in names if not elapsed_ms(name)}
+    return names if len({name.partition(" ")[0] for name in names}) == 1 else set()
 
 
 def _key(moves: Sequence[Move]) -> tuple[tuple[int, str], ...]:

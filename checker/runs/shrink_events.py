@@ -37,6 +37,7 @@ class EventShrinker:
     def remove_events(self) -> None:
         """Remove groups of events, and then stretches."""
         if self._consider(self._best):  # It records the delays.
+            self._remove_head()
             if len(self._best.moves) > LONG:  # Most bugs need no delay, and without one most timeouts are impossible.
                 self._consider(evolve(self._best, waiting=dict.fromkeys(self._best.waiting, ())))
             self._remove_groups(lambda event: event.kind.partition(" ")[0])
@@ -88,6 +89,15 @@ class EventShrinker:
                         self._writes = writes
                         return True
         return False
+
+    def _remove_head(self) -> None:
+        """Keep only the last events, ever more of them. Such attempts are short, and most causes are recent."""
+        events, count = self._best.events, 2
+        while len(self._best.moves) > LONG and count <= len(events) // 2:
+            gone = {event.number for event in events[:-count]}
+            if self._consider(evolve(self._best, moves=[move for move in self._best.moves if move.number not in gone])):
+                return
+            count += 1 + count // 4
 
     def _remove_groups(self, group_of: Callable[[Move], object]) -> None:
         """Remove each large group of events, the largest first. The last event mostly shows the failure, and stays."""

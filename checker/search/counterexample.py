@@ -23,6 +23,7 @@ from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.traces.files import write_file
 from checker.traces.matching import SavedBounds
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest, render_scenario_test
+from checker.traces.recorder import with_actions
 from checker.traces.schedule import Schedule
 from checker.traces.signature import Signature
 from checker.traces.trace import Trace, Violation
@@ -51,6 +52,7 @@ class Counterexample:
     is_cut_short: bool = False  # a time limit or an interrupt ended the shrinking
     is_over_budget: bool = False  # its count of moves did; unlike the above, that is the same on every machine
     is_unshrunk: bool = False  # no shorter run has failed in its replay
+    needed_events: frozenset[str] | None = None  # the names of those that are known to matter, if others may not
     search_bounds: SavedBounds = field(factory=dict, repr=False, eq=False)  # `space` may have only what the run spends
     unmet_demand: str = ""  # the name with which `without` leaves out the part of the recovery check that has failed
     too_short_ms: int = 0  # a bound on delays under which the run no longer fails, if one was found
@@ -60,6 +62,10 @@ class Counterexample:
     def signature(self) -> Signature:
         """Return the signature, which other runs to the same bug share."""
         return Signature.of(Violation(self.property, self.reason, len(self.trace.steps)), self.trace)
+
+    def needs(self, event: str) -> bool:
+        """Check whether the failure is known to need the *event* of its run."""
+        return self.needed_events is None or event in self.needed_events
 
     def brief(self) -> str:
         """Return the report of this run for people."""
@@ -126,11 +132,15 @@ class Draft(Counterexample):
     def of(cls, name: str, reason: str, schedule: tuple[Action, ...], space: StateSpace, **others: Any) -> Draft:
         """Return the draft of an exhaustive search's run."""
         violation = Violation(name, reason, len(schedule))
-        trace, signature = Trace("", (), {}, violation=violation), Signature.of(violation, None)
+        trace, signature = Trace(f"{name}: {reason}", (), {}, violation=violation), Signature.of(violation, None)
         return cls(name, reason, schedule, trace, space, None, provisional=signature, **others)
 
     def signature(self) -> Signature:
         return self.provisional
+
+    def brief(self) -> str:
+        """Return the events of this run. Only a replay could tell their effects."""
+        return render_brief(with_actions(self.trace, self.space.system, self.schedule))
 
 
 @frozen

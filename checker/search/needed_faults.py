@@ -1,7 +1,8 @@
 """Names the faults and demands of a counterexample, and says how to leave each one out.
 
 Every test has all faults, although not every system claims to survive them. A shrunk run keeps only the faults that
-its failure needs, so its steps tell which ones to name.
+its failure needs, so its steps tell which ones to name. If shrinking has ended early, only the faults that it has
+tested are named: a user who left out another one would weaken the test, and keep the failure.
 """
 
 from __future__ import annotations
@@ -38,11 +39,13 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     trace, system = found.trace, found.space.system
     budgets = {name: kind.budget for name, kind in kinds_by_name(system).items()}
     steps = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
+    has_loss = any(name in ("power_failures", "silent_peers") for step in steps for name in _outcomes_of(step))
+    steps = tuple(step for step in steps if found.needs(_event_name(step)))
     names = [name for step in steps for name in _outcomes_of(step)]
-    has_loss = "power_failures" in names or "silent_peers" in names
     if not trace.logs or "power_failures" in left_out(system):  # Elsewhere, a power failure has its own event.
         names = [name for name in names if name != "power_failures"]
-    names += _faults_of_system(found, steps)
+    if is_tested := found.needed_events is None:
+        names += _faults_of_system(found, steps)
     if is_sampled:
         names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
         if abilities_of(system).counts_writes and not has_loss:  # Only the choices of Python nodes show each loss.
@@ -61,12 +64,11 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
         yield f"needs a message or a pause of more than {seconds} s; if none takes so long: {ways}"
     rows = FAULTS if trace.logs else {**FAULTS, **PLAIN_FAULTS}
     spendable = {*budgets.values()} - budgets_of(left_out(system))
-    verb = "has" if found.is_cut_short or found.is_over_budget or found.is_unshrunk else "needs"
     faults = dict.fromkeys(name for name in names if name in rows)
     for name in faults:
         harsher = [fault for fault in HARSHER_FAULTS.get(name, ()) if budgets_of([fault]) <= spendable]
-        yield f"{verb} {rows[name].text}; if you need not survive that: {line_without(system, name, *harsher)}"
-    for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults))):
+        yield f"needs {rows[name].text}; if you need not survive that: {line_without(system, name, *harsher)}"
+    for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults) or not is_tested)):
         yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
 
 
@@ -96,6 +98,11 @@ def _demands_of(
     if found.trace.logs:
         spent = {budgets.get(step.name.partition(" (")[0]) for step in steps}
         yield from (name for name, row in DEMANDS.items() if row.budget in spent or found.property in row.properties)
+
+
+def _event_name(step: TraceStep) -> str:
+    kind = step.name.partition(" (")[0]
+    return word if (word := kind.partition(" ")[0]) in _NETWORK_BUDGETS else kind
 
 
 def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]:

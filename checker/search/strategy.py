@@ -122,8 +122,9 @@ class Unbounded:
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
     on_finding: is called with the signature and the reason of each new violation, before it is shrunk. Shrinking may
         still remove `rules` from the signature.
-    shrink_time_s: the processor time to shrink and confirm one finding, also beyond the time limit. Without a limit,
-        the search counts as many steps as usually take so long.
+    shrink_time_s: the processor time to shrink and confirm one finding, also beyond the time limit. A finding that ends
+        the search also gets the time that is left. In any case, shrinking takes at most as many steps as usually fit
+        into this time.
     """
 
     seed: int = field(default=0, validator=_is_seed)

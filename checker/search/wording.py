@@ -389,7 +389,7 @@ def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:
 
 def _why_not_minimal(run: Counterexample) -> str | None:
     if run.is_cut_short:
-        return "shrinking ran out of time or was interrupted; to shrink more, raise --shrink-time and any time limit"
+        return "shrinking ran out of time or was interrupted, so some steps may be needless; raise --shrink-time"
     if run.is_unshrunk:
         return "no shorter run was confirmed, so some steps may be needless; check FILE --shrink-time N tries again"
     if run.is_over_budget:  # No clock is involved, and most of the time may be left.

@@ -106,6 +106,7 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
         too_short_ms=finding.too_short_ms,
         is_cut_short=finding.is_cut_short,
         is_over_budget=finding.is_over_budget,
+        needed_events=finding.needed_events,
         is_unshrunk=finding.is_unshrunk and found.property == finding.name,
     )
 

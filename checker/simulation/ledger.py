@@ -1,7 +1,7 @@
 """Shares the time of a command between its activities: one table, and the ledger of a worker in a random simulation.
 
-The search ends at its time limit. A failure then still has its shrink time, so one that comes late is shrunk as well as
-an early one. `raftframe check` enforces the sum, also inside a step (`scenarios/commands/check/deadlines.py`).
+The search ends at its time limit. A failure then still has its shrink time, so one that comes late is shrunk too.
+`raftframe check` enforces the sum, also inside a step (`scenarios/commands/check/deadlines.py`).
 """
 
 from __future__ import annotations
@@ -114,6 +114,13 @@ class TimeBudget:
         reserve_s = self.total_s * min(TimeShare.ALL_BUCKETS, TimeShare.BUCKET * max(1, waiting))
         return self.end_s - self.now() < reserve_s + (self._confirming_s(waiting) if self.replays_s else reserve_s)
 
+    def last_deadline(self, check_s: float) -> float:
+        """Return the time at which a run that ends the search has to be confirmed. It gets the search's time too.
+
+        A shrunk run needs another recovery check, and the first one has taken *check_s*.
+        """
+        return self.now() + TimeShare.ATTEMPTS * (self.end_s + self.finding_s - self.now() - check_s)
+
     def shrinking_deadline(self, are_warnings: Sequence[bool]) -> float:
         """Return the time at which the first of the waiting runs has had its part of the remaining time."""
         if self.end_s == math.inf:
@@ -123,9 +130,6 @@ class TimeBudget:
         return now_s + min(WALL_FACTOR * self.finding_s, left_s * weights[0] / sum(weights))
 
     def cpu_deadline(self, check_s: float) -> float:
-        """Return the processor time at which a run that is shrunk from now on has to be confirmed.
-
-        A shrunk run needs another recovery check, and the first one has taken *check_s*.
-        """
+        """Return the processor time at which a run that is shrunk from now on has to be confirmed."""
         attempts_s = min(TimeShare.ATTEMPTS * self.finding_s, self.finding_s - check_s)
         return math.inf if self.end_s == math.inf else self.cpu() + attempts_s

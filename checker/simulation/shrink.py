@@ -21,6 +21,7 @@ from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message
 from checker.model.describing.tracebacks import condition_of, exception_of, failure_kind
 from checker.model.environment import EXACT_CLOCK, elapse_kind, elapsed_ms
+from checker.model.faults.table import Draw, budgets_drawn
 from checker.model.forward import FORWARD, NAMED_OUTCOMES, is_long_run
 from checker.model.live import LiveNodes, StaleState, TimeIsUp
 from checker.model.network import Posting
@@ -38,9 +39,11 @@ from checker.runs.replaying import repeat_move
 from checker.runs.rescheduling import Rescheduler, Schedule
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
 from checker.runs.shrink import (
+    LONG,
     SHORT,
     AttemptResult,
     MoveShrinker,
+    lacking_events,
     merged_clusters,
     renumbered,
     smaller_clusters,
@@ -142,6 +145,7 @@ class Finding:
     runs with its `symptom`. If it `is_cut_short`, a time limit or an interrupt has ended the shrinking early.
     If it `is_over_budget`, the count of moves has, or has left pairs and chunks of a long run untried.
     If it `is_unshrunk`, no shorter run has failed in its replay, so it is as it was sampled.
+    Unless each move was tried, only the `needed_events` are known to matter.
     With a bound of `too_short_ms` on delays, the run no longer fails.
     """
 
@@ -159,6 +163,7 @@ class Finding:
     is_cut_short: bool = False
     is_over_budget: bool = False
     is_unshrunk: bool = False
+    needed_events: frozenset[str] | None = None
     too_short_ms: int = 0
     script: tuple[str, ...] = ()  # the lines of a scenario from which all actions follow, if the guide has such
     strategy: str = ""
@@ -295,7 +300,8 @@ class Shrinker:
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
         share = TimeShare.WARNING if pending.is_warning else 1
-        self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / move_cost(pending.variant.config.space.system)
+        self._move_cost = move_cost(pending.variant.config.space.system)
+        self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / self._move_cost
         # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
         self._budget -= max(0, pending.check_moves - TimeShare.LONG_CHECK * self._budget)
         self._started_nodes, self._divergence = 0, ""
@@ -308,6 +314,7 @@ class Shrinker:
         self._known: dict[LiveNodes, CachedNodes] = {}
         self._reading_run: Sequence[Move] | None = None  # the best run, if an attempt on it has read a node
         self._tried_delay_ms = 0  # in place of the system's bound on delays
+        self._needed_events: set[str] = set()
 
     @property
     def moves(self) -> int:
@@ -458,6 +465,7 @@ class Shrinker:
             is_cut_short=is_cut_short,
             is_over_budget=may_shrink and not (is_cut_short or self._is_unshrunk),
             is_unshrunk=self._is_unshrunk,
+            needed_events=frozenset(self._needed_events) if self._is_cut_short or self._is_unshrunk else None,
         )
 
     def _too_short_ms(self) -> int:
@@ -489,8 +497,10 @@ class Shrinker:
     # Attempts
 
     @property
-    def _spent(self) -> int:
-        return self.moves + STARTING_COST * self._started_nodes
+    def _spent(self) -> float:
+        """A step that is looked up costs a plain move, however slow the nodes are."""
+        saved = sum(nodes.saved_steps for nodes in self._known.values()) * (1 - 1 / self._move_cost)
+        return self.moves - saved + STARTING_COST * self._started_nodes
 
     def _has_no_time(self) -> bool:
         """On threads, a long run takes far longer to confirm than to shrink, so a stop would delay the report.
@@ -508,15 +518,19 @@ class Shrinker:
 
     def _minimise(self) -> None:
         self._is_cut_short = self._is_over()
-        self._is_unshrunk = not (self._is_cut_short or self.repeats())
-        if self._is_cut_short or self._is_unshrunk:
+        if self._is_cut_short:
+            return
+        accepted = len(self._accepted)
+        if self.pending.stuck is not None:  # Its idle rounds are most of the run, so they go before any whole replay.
+            self._move_shrinker().remove_tail()
+        self._is_unshrunk = len(self._accepted) == accepted and not self.repeats()
+        if self._is_unshrunk:
             return
         self._keep_losses()
         self._use_plainer_ending()
         if self.pending.stuck is None:
             self._move_shrinker().remove_concurrent_moves()
-        else:
-            self._move_shrinker().remove_tail()
+        self._remove_rare_faults()
         self._use_fewer_servers(EARLY_CLUSTERS)
         self._use_plain_choices()
         self._move_shrinker().remove_waits()
@@ -527,7 +541,7 @@ class Shrinker:
         self._use_fewer_servers(MOST_CLUSTERS)
         self._use_plainer_variant()
         last = self._spent + TimeShare.EDITS * (self._budget - self._spent)
-        self._event_shrinker(lambda: self._spent > last or self._is_over()).perturb()
+        EventShrinker(self._schedule(), self._attempt, lambda: self._spent > last or self._is_over()).perturb()
         self._polish(shrinker if shrinker.best is self._best else self._move_shrinker())
         self._is_cut_short = self._is_over()
         accepted = len(self._accepted)
@@ -545,12 +559,14 @@ class Shrinker:
         moves = COMBINATIONS_PER_MOVE * len(self._best) ** 2 * self._time_s / SHRINK_TIME_S
         self._has_given_up = not shrinker.polish(min(moves, TimeShare.PATIENCE * self._budget))
 
+    def _schedule(self) -> Schedule:
+        return Schedule(self._best, self._variant.guide.prompt_kinds(self._variant.rules))
+
     def _event_shrinker(self, is_over: Callable[[], bool]) -> EventShrinker:
-        work = self._variant.guide.prompt_kinds(self._variant.rules)
-        return EventShrinker(Schedule(self._best, work), self._attempt, is_over)
+        return EventShrinker(self._schedule(), self._attempt_removal, is_over)
 
     def _move_shrinker(self) -> MoveShrinker:
-        return MoveShrinker(self._best, self._attempt, self._is_over, self._idle_moves)
+        return MoveShrinker(self._best, self._attempt_removal, self._is_over, self._idle_moves)
 
     def _shorten_recovery(self) -> None:
         """Shrink the moves between the faults and the loop too. They may have the cause, which a fold would hide."""
@@ -583,14 +599,30 @@ class Shrinker:
     def _keep_losses(self) -> None:
         """Let the end of the faults lose all messages, if a hang needs a loss. A shrunk run has no moves for that."""
         ending = self._ending
-        if isinstance(ending, FaultEnding) and not ending.loses_messages and not self.repeats():
+        has_losses = any(not move.is_needed_to_replay for move in self.pending.moves)
+        if isinstance(ending, FaultEnding) and not ending.loses_messages and has_losses and not self.repeats():
             self._ending = ending._replace(loses_messages=True)
+            self._accept()
+
+    def _remove_rare_faults(self) -> None:
+        """Try the run without all faults that only some runs turn on, or else without each. Most never take effect."""
+        kinds, rare = self._variant.rules.kinds, {*budgets_drawn(Draw.AT_START), *budgets_drawn(Draw.IN_FEW_RUNS)}
+        budgets = {name: kind.budget for name, kind in kinds.items() if kind.budget in rare}
+        used = [*dict.fromkeys(budgets[move.kind] for move in self._best if move.kind in budgets)]
+
+        def fails_without(*gone: str | None) -> bool:
+            moves = [move for move in self._best if budgets.get(move.kind) not in gone]
+            return len(moves) < len(self._best) and not self._is_over() and self._attempt_removal(moves).fails
+
+        if not fails_without(*used) and len(used) > 1:
+            for budget in used:
+                fails_without(budget)
 
     def _use_plainer_ending(self) -> None:
         before = self._ending
         for ending in () if self.pending.stuck is None else self._variant.guide.plainer_endings(before):
             self._ending = ending
-            if self.repeats():
+            if ending == before or self.repeats():
                 return
         self._ending = before
 
@@ -610,9 +642,19 @@ class Shrinker:
             self._restore(before)
 
     def _use_plain_choices(self) -> None:
-        """Try the first option of every choice at once. Other options, such as held threads, make replays slow."""
-        if any(move.seed and move.choice for move in self._best) and not self._is_over():
-            self._attempt([move._replace(seed=0, choice=None) if move.seed else move for move in self._best])
+        """Try the first option of every choice at once, or else at one node after the other.
+
+        Other options, such as held threads, make replays slow and need further steps. Most races are in one node.
+        """
+        actors = [*dict.fromkeys(move.actor for move in self._best if move.seed and move.choice)]
+
+        def fails_if_plain(*some: int) -> bool:
+            moves = [one._replace(seed=0, choice=None) if one.seed and one.actor in some else one for one in self._best]
+            return not self._is_over() and self._attempt(moves).fails
+
+        if actors and not fails_if_plain(*range(len(self._variant.rules.actors))) and len(actors) > 1:
+            for actor in actors if len(self._best) > LONG else ():
+                fails_if_plain(actor)
 
     def _use_plainer_variant(self) -> None:
         """Try the given size and settings. The size gets its try beyond the budget, since the report names it."""
@@ -658,6 +700,16 @@ class Shrinker:
             if last == later:
                 merged = moves[earlier]._replace(event=Local(elapse_kind(earlier_ms + last_ms)))
                 self._attempt((*moves[:earlier], merged, *moves[earlier + 1 : later], *moves[later + 1 :]))
+
+    def _attempt_removal(self, moves: Sequence[Move] | Rescheduler) -> AttemptResult:
+        """Do `_attempt`. If *moves* lack only events of one sort and no longer fail, note that those are needed.
+
+        A run with many events proves nothing: without any one of them, its later steps mostly take another course.
+        """
+        result = self._attempt(moves)
+        if not result.fails and len(self._schedule().events) <= SHORT:
+            self._needed_events |= lacking_events(self._best, moves.moves if isinstance(moves, Rescheduler) else moves)
+        return result
 
     def _attempt(self, moves: Sequence[Move] | Rescheduler, *, may_grow: bool = False) -> AttemptResult:
         """Replay *moves*, and keep the shortest run that fails."""

@@ -7,6 +7,7 @@ runs of it are shrunk as far as the budget allows.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import cache
@@ -196,14 +197,7 @@ class Triage:
         if (bucket := self._next(is_last=is_last)) is None:
             return
         pending, budget = bucket.samples[0], self._budget
-        is_alone = self._stop_at_first and not pending.is_warning
-        others = [] if is_alone else [other.samples[0] for other in self._waiting() if other is not bucket]
-        end_s = budget.shrinking_deadline([one.is_warning for one in (pending, *others)])
-        if not (is_alone or is_last):
-            end_s = min(end_s, budget.now() + TimeShare.BUCKET * budget.total_s)
-        if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
-            end_s = min(end_s, budget.now() + max(budget.spare_s, TimeShare.LAST_STEP * budget.total_s))
-        cpu_end_s = budget.cpu_deadline(pending.check_s)
+        end_s, cpu_end_s = self._deadlines(bucket, is_last=is_last)
         shrinker = self._shrinker(pending, lambda: budget.now() > end_s or budget.cpu() > cpu_end_s or stop())
         overhead = budget.overhead() if pending.is_warning else nullcontext()
         with ACTIVITY.during(CommandPhase.SHRINKING), overhead, FREEZER.sampling():
@@ -214,6 +208,19 @@ class Triage:
         if not (bucket.findings and finding.is_cut_short):  # a needless rule would make it look like another bug
             bucket.findings.append(evolve(finding, number=len(bucket.findings)))
         self.is_done |= not finding.is_warning and (self._stop_at_first or self._config.is_goal(finding.name))
+
+    def _deadlines(self, bucket: _Bucket, *, is_last: bool) -> tuple[float, float]:
+        """Return the wall time and the processor time at which the shrinking of *bucket* ends."""
+        pending, budget = bucket.samples[0], self._budget
+        if self._stop_at_first and not pending.is_warning:
+            return budget.last_deadline(pending.check_s), math.inf
+        others = [other.samples[0] for other in self._waiting() if other is not bucket]
+        end_s = budget.shrinking_deadline([one.is_warning for one in (pending, *others)])
+        if not is_last:
+            end_s = min(end_s, budget.now() + TimeShare.BUCKET * budget.total_s)
+        if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
+            end_s = min(end_s, budget.now() + max(budget.spare_s, TimeShare.LAST_STEP * budget.total_s))
+        return end_s, budget.cpu_deadline(pending.check_s)
 
     def _shrinker(self, pending: PendingFailure, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *pending* may have been closed."""

@@ -21,6 +21,7 @@ from checker.model.forward import FORWARD
 from checker.model.network import Traffic, segment_kind
 from checker.model.preemption import CRASH_RULES
 from checker.model.state_space import (
+    Action,
     Delivery,
     Disconnect,
     Drop,
@@ -370,6 +371,25 @@ def trace_of(
     for before, transition in zip(states, transitions, strict=False):
         _record(recorder, flight, before, transition)
     return evolve(recorder.trace(about), in_flight=tuple(at_first))
+
+
+def with_actions(trace: Trace, system: System, actions: Iterable[Action]) -> Trace:
+    """Return *trace* with a step for each of *actions*. No node runs, so the steps have neither states nor effects."""
+    flight, steps, messages = MessagesInFlight(system), list[TraceStep](), list[SentMessage]()
+    kinds = {Delivery: StepKind.DELIVER, Drop: StepKind.DROP, Duplication: StepKind.DUPLICATE}
+    for action in actions:
+        choice = short_choice_text(getattr(action, "choice", ""))
+        if isinstance(action, LocalEvent):
+            steps.append(TraceStep(OWN_KINDS.get(action.kind, StepKind.LOCAL), action.kind + choice, str(action.actor)))
+        elif isinstance(action, Disconnect):
+            steps.append(TraceStep(StepKind.NETWORK, disconnect_text(action.source, action.target)))
+        else:
+            messages.append(sent := flight.send(action.source, action.target, action.message))
+            kind, actor = kinds[type(action)], sent.target if isinstance(action, Delivery) else None
+            steps.append(TraceStep(kind, kind.value + choice, actor, sent.number))
+    actors = tuple(map(str, system.actors))
+    before: dict[str, Mapping[str, str]] = {actor: {} for actor in actors}
+    return evolve(trace, actors=actors, before=before, steps=tuple(steps), in_flight=tuple(messages), described=False)
 
 
 def _record(recorder: Recorder, flight: MessagesInFlight, before: GlobalState, transition: Transition) -> None:

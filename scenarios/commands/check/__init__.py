@@ -180,6 +180,7 @@ def _print_runs_and_write(
                     [render_brief(found.trace) for found in (*report.violations, *report.departures)]
         except KeyboardInterrupt:
             _print_bare_runs(report, options, form)
+        so_far.print_unreplayed()
     finally:  # A report that fails must not cost the files.
         with redirect_stdout(printed):
             saves_reports = form.is_text and names_no_file(options)
@@ -237,6 +238,7 @@ def _print_without_report(
     result = so_far.without_report()
     with context.scope(cleanup=False), redirect_stdout(stdout):
         _print_bare_runs(result.report, options, form)
+        so_far.print_unreplayed()
         if form.is_text:
             warnings = (f"  warning: {line}" for line in (result.report.not_explored or "").splitlines())
             click.echo("\n".join([f"{result.verdict}: {result.summary}", *warnings]))

@@ -14,6 +14,7 @@ import click
 from attrs import asdict
 
 from checker.model.abilities import abilities_of
+from checker.model.network import FAULT_EVENTS
 from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.grouping import grouped
 from checker.model.system import System
@@ -25,7 +26,6 @@ from checker.traces.lines import one_line
 from checker.traces.trace import FAILING_RUNS, SCRIPT
 from scenarios.commands.check.flags import CheckOptions, Source
 from scenarios.commands.common import print_wrapped
-from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
     from checker.explore import Counterexample, Report
@@ -216,9 +216,9 @@ def _print_exclusions(report: Report, options: CheckOptions) -> None:
     if SCRIPT in report.violations[0].trace.about:  # only the faults that the user has asked for
         return
     spent = budgets_spent(report.violations[0]) if options.source is not Source.BUILT_IN else []
-    for budget in (one for one in spent if one in NETWORK_BUDGETS.values()):
+    for budget in (one for one in spent if one in FAULT_EVENTS and report.violations[0].needs(FAULT_EVENTS[one])):
         click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")
-    own = [f"--without {budget}" for budget in spent if budget not in NETWORK_BUDGETS.values()]
+    own = [f"--without {budget}" for budget in spent if budget not in FAULT_EVENTS]
     if own and options.verbose:
         print_wrapped(f"  without --bound, every event may happen; leave out one of this run with {' or '.join(own)}")
 

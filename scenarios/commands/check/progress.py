@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -39,6 +40,7 @@ class PartialResults:
         self._drafts: dict[str, Counterexample] = {}  # the shortest of each failure
         self._announced: dict[str, Path] = {}  # the file that a line has named for each property
         self._unreplayed: list[Counterexample] = []  # the drafts whose replay an interrupt has prevented
+        self._draft_texts: dict[str, str] = {}  # made early, since a forced stop must not run the user's code
         self._progress: SearchProgress | None = None
         self._findings: dict[Signature, str] = {}
 
@@ -70,6 +72,14 @@ class PartialResults:
         if is_new and (path or (self._is_text and not self._options.keep_going)):
             announce((), found.signature(), f"saved in {path}" if path else "shrinking the run", is_whole=bool(path))
             self._announced |= {found.property: path} if path else {}
+        if isinstance(found, Draft) and self._is_text:
+            with suppress(Exception):  # The replay explains a message that cannot be described.
+                self._draft_texts[str(found.signature())] = found.brief()
+
+    def print_unreplayed(self) -> None:
+        """Print the events of the failures that the interrupt has left without a replay."""
+        for text in filter(None, (self._draft_texts.get(str(found.signature())) for found in self._unreplayed)):
+            click.echo(text)
 
     def withdraw(self, report: Report | None = None, files: WrittenFiles | None = None) -> None:
         """Remove the drafts that are not among the *files* of the final *report*. Say which failures were false."""

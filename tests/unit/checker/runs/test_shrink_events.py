@@ -145,3 +145,29 @@ def test_a_run_that_fails_in_its_initial_state_has_an_empty_schedule():
     rescheduler = Rescheduler(Schedule([], work=()), 0)
 
     assert rescheduler.result([]) == Schedule([], work=(), names=set(), faults=[])
+
+
+def test_a_failure_with_recent_causes_loses_its_long_past_in_less_than_one_replay():
+    def play(run):
+        for _ in range(100):
+            run.fire(0, "read")
+            run.fire(0, "timeout")
+            run.settle(10)
+        run.fire(0, "write")
+        run.fire(0, "timeout")
+        run.settle(2)
+
+    shrinker = shrinker_of(Queue(), lambda queue: "broken" in queue, play)
+
+    shrinker._event_shrinker(lambda: shrinker.moves > 1.1 * len(shrinker.pending.moves)).remove_events()
+
+    assert [move.kind for move in shrinker._best] == ["write", "timeout", "", ""]
+
+
+def test_a_delivery_is_not_followed_by_work_that_the_recorded_run_has_never_done():
+    shrinker = shrinker_of(Queue(), lambda queue: "broken" in queue, queued_write)
+    requests = [move for move in shrinker.pending.moves if move.kind == "write"]
+
+    taken = shrinker._attempt(Rescheduler(Schedule(requests, ["timeout"], waiting={-1: ()}), 100)).moves
+
+    assert [move.kind for move in taken] == ["write", "", ""]

@@ -8,9 +8,11 @@ from functools import partial
 import pytest
 
 from checker import Bounds, EventKind, ObjectSystem, RaftAdapter, Send, Step, Unbounded, check
+from checker.model.live import TimeIsUp
 from checker.model.system import Deliver
 from checker.raft.simulation import portfolio
 from checker.raft.simulation.plans.plan import conformance_plans
+from checker.simulation.shrink import Shrinker
 from checker.workloads import KeyValue, Service, UniqueIds
 from examples import small_raft
 from tests.unit.checker.fragile import Expiring, InMemory, Racing, Repeating, Truncating, Unsynced, ids, store
@@ -89,6 +91,16 @@ def test_the_printed_line_makes_the_failure_go(names):
 
     assert (failure.verdict, named_by(failure)) == ("fail", names.split())
     assert search(CASES[names](without=names.split()), max(20, failure.sampling.runs)).verdict == "pass"
+
+
+@pytest.mark.parametrize(("last_pass", "named"), [("_keep_losses", []), ("_polish", ["power_failures"])])
+def test_a_shrink_that_ends_early_names_only_the_faults_that_it_has_tested(monkeypatch, last_pass, named):
+    def stop(*_):
+        raise TimeIsUp
+
+    monkeypatch.setattr(Shrinker, last_pass, stop)
+
+    assert named_by(search(ids(Unsynced, ["disk_faults"]))) == named
 
 
 def test_a_power_failure_that_loses_nothing_counts_as_a_crash():

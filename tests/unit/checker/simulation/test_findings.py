@@ -129,7 +129,7 @@ def test_the_limit_and_the_shrink_time_cover_shrinking_and_confirming(stop_at_fi
 
     report = check(
         Deep(),
-        properties=[lambda states: states["a"] < 15],
+        properties=[lambda states: states["a"] < 30],
         strategy=Unbounded(runs=10**9, shrink_time_s=0.2),
         stop_at_first=stop_at_first,
         limits=Limits(time_s=0.6),

@@ -7,6 +7,7 @@ import pytest
 
 from checker import EventKind, Limits, Step, Unbounded, check
 from checker.errors import UsageError
+from checker.model.faults.write_faults import DISK_MODES
 from checker.model.system import Deliver, Local
 from checker.runs.moves import DELIVER, LOCAL, Move
 from checker.runs.replaying import repeat_move
@@ -176,14 +177,42 @@ def test_a_spent_budget_does_not_turn_a_failure_at_the_given_size_into_a_warning
     assert shrunk(LONG, one_is_low, servers=5, strategy={"shrink_time_s": 0.001}).sampled_size is None
 
 
-def test_with_a_time_limit_slow_attempts_end_within_ten_seconds(shrunk, monkeypatch):
+@pytest.mark.parametrize(("stop_at_first", "least", "most"), [(False, 5, 10), (True, 20, 30)])
+def test_slow_attempts_get_the_time_of_the_search_only_if_they_end_it(shrunk, monkeypatch, stop_at_first, least, most):
     attempts, attempt = [], Shrinker._attempt
     monkeypatch.setattr(Shrinker, "_attempt", lambda *given: attempts.append(1) or attempt(*given))
+    limits = Limits(time_s=20)
 
-    found = shrunk(LONG, one_is_low, limits=Limits(time_s=1_000), clock=lambda: len(attempts))
+    found = shrunk(LONG, one_is_low, limits=limits, clock=lambda: len(attempts), stop_at_first=stop_at_first)
 
     assert found.is_cut_short
-    assert 5 < len(attempts) <= 10
+    assert least < len(attempts) <= most
+
+
+def test_the_faults_that_were_only_turned_on_go_in_one_attempt(shrunk, monkeypatch):
+    monkeypatch.setattr(Counters, "local_kinds", (*Counters.local_kinds, *DISK_MODES))
+    monkeypatch.setattr(Counters, "step", lambda _, actor, count, event: Step(count + (event.kind == "add")))
+    monkeypatch.setattr(Shrinker, "_is_over", lambda self: len(self._accepted) > 1)
+    switches = [Move(LOCAL, 0, -number, Local(kind.name)) for number, kind in enumerate(DISK_MODES, 1)]
+
+    found = shrunk((*switches, *events(0, 0)), lambda states: states["a"] < 2)
+
+    assert [action.kind for action in found.schedule] == ["add", "add"]
+
+
+def test_the_other_nodes_take_plain_outcomes_if_only_one_needs_its_choices(shrunk, monkeypatch):
+    attempts, attempt = [], Shrinker._attempt
+    monkeypatch.setattr(Shrinker, "_attempt", lambda *given: attempts.append(1) or attempt(*given))
+    monkeypatch.setattr(Shrinker, "_is_over", lambda self: len(attempts) > 4)
+    monkeypatch.setattr(Counters, "step", lambda _, a, count, e: (Step(count + 1), Step(count + 100, choice="jump")))
+    moves = [move._replace(seed=1, choice="jump") for move in events(*[1, 0] * 25)]
+
+    def is_low(states):
+        return states["a"] < 2_500 or states["b"] < 25
+
+    found = shrunk(moves, is_low)
+
+    assert {(action.actor, action.choice) for action in found.schedule} == {("a", "jump"), ("b", "")}
 
 
 @pytest.mark.parametrize("has_threads", [False, True])
@@ -196,6 +225,20 @@ def test_an_interrupt_still_shortens_a_run_that_is_slow_to_confirm(shrunk, monke
     found = shrunk(events(*[2] * 200, *[0, 1] * 8), one_is_low, strategy=strategy, stop=lambda: bool(announced))
 
     assert (len(found.schedule) < 50) == has_threads
+
+
+def test_a_hang_is_never_replayed_with_all_its_idle_rounds(shrunk, monkeypatch):
+    lengths = []
+
+    def problem(_guide, run, _ending, *, is_hasty):
+        lengths.append(len(run.moves))
+        return Stuck("all", "no", (len(run.moves),) * 2, is_endless=False) if run.states[0] >= 8 else None
+
+    monkeypatch.setattr(Guide, "recovery_problem", problem)
+
+    found = shrunk(events(*[0] * 64), stuck=Stuck("all", "no", (64, 64)))
+
+    assert (len(found.schedule), max(lengths)) == (8, 32)
 
 
 def test_a_hasty_recovery_check_that_errs_does_not_cost_the_earlier_attempts(shrunk, monkeypatch):

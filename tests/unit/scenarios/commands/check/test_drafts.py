@@ -107,7 +107,8 @@ def test_an_interrupt_reports_the_draft(number, call, tmp_path):
     _, code, output = stop_while_shrinking(tmp_path, number, "--workers", "1")
 
     assert code == 1
-    assert output.startswith("fail: found is_low, but stopped before its run was confirmed")
+    assert output.startswith("is_low violated after step") and "<- violation" in output
+    assert "\nfail: found is_low, but stopped before its run was confirmed" in output
     assert "raftframe replay reports/is_low.scenario" in output
     assert call("run", "reports/is_low.scenario")[0] == 1
 
@@ -203,6 +204,7 @@ def test_an_exhaustive_search_that_is_stopped_in_its_confirmation_leaves_a_draft
         assert call("run", "found.scenario")[0] == 0
 
     assert (code, replayed, "had no effect" in steps, "diverges" in steps) == (1, 1, False, False)
+    assert " -> " in output.partition("<- violation")[0]
     assert "but stopped before its run was confirmed" in output and "raftframe replay found.scenario" in output
 
 
