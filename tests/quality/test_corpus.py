@@ -15,7 +15,6 @@ from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
 from benchmarks.corpus.profiler import FAULTS, PHASES, RECOVERY
 from benchmarks.corpus.strategies import StrategyCounts
 from benchmarks.corpus.trials import SearchTrial, scenario_problem, search
-from checker.model.determinism.second_process import SWITCH
 
 TAGS = {"raft", "class", "asyncio", "threads", "command line", "ticks", "timers", "polled clock"}
 TAGS |= {"files", "sqlite", "sockets"}
@@ -133,7 +132,5 @@ def test_a_scenario_that_shows_no_bug_is_rejected(lines, problem, tmp_path):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_scenario_of_each_bug_fails_with_it_and_passes_without(name, tmp_path, monkeypatch):
-    monkeypatch.delenv(SWITCH)  # only a second process shows a bug that depends on the hash seed
-
+def test_the_scenario_of_each_bug_fails_with_it_and_passes_without(name, tmp_path):
     assert verify(select([name], includes_held_out=True), tmp_path)

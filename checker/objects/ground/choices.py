@@ -131,7 +131,7 @@ class Choices:
         self.texts: tuple[str, ...] = ()
         self.taken: Taken = ()
         self.missed: int | None = None
-        self.has_missed_draw = False  # `make` has drawn a random number, which only the event `start` can vary
+        self.has_missed_draw = False  # `make` has drawn a number or an order, which only the event `start` can vary
         self._planned: tuple[Any, ...] = ()
         self._named: str | None = None  # the text of `Chosen`
         self._points: list[str] = []  # at which a thread could be held

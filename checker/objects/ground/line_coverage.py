@@ -22,6 +22,7 @@ from checker.model.introspection import codes_in
 from checker.objects.ground.installation import is_user_file
 
 TOOL: Final = 4  # Python reserves the ids 3 and 4 for no kind of tool
+POINTS_TOOL: Final = 3  # for the lines of threads; their starts are seen under `TOOL`, which disables them
 _MOST_COPIES: Final = 20_000  # of code objects of one file; a node may compile its file again at each start
 _CODE_EVENTS: Final = ("exec", "function.__new__", "object.__setattr__")
 
@@ -31,6 +32,11 @@ def take_tool(tool: int) -> str:
     if (owner := sys.monitoring.get_tool(tool)) is None:
         sys.monitoring.use_tool_id(tool, owner := "raftframe")
     return "" if owner == "raftframe" else f"{owner} has taken the tool id {tool} of sys.monitoring"
+
+
+def add_local_events(tool: int, code: CodeType, events: int) -> None:
+    """Turn on further *events* of a *tool* for *code*."""
+    sys.monitoring.set_local_events(tool, code, sys.monitoring.get_local_events(tool, code) | events)
 
 
 @frozen
@@ -98,7 +104,7 @@ class LineRecorder:
             self._unknown.add(file)
             return
         for code in reversed(list(codes_in(outer))):  # the outer one is last, because an alarm may interrupt this
-            sys.monitoring.set_local_events(TOOL, code, sys.monitoring.events.LINE)
+            add_local_events(TOOL, code, sys.monitoring.events.LINE)
             self._codes[file][object.__hash__(code)] = code
 
     def _on_line(self, code: CodeType, line: int) -> Any:

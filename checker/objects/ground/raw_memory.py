@@ -342,6 +342,25 @@ class FrameSlots:
         return self._words[_SAVED_END] > self._address + _WORD * (_FIRST_SLOT + slot)
 
 
+def _slot_of(frame: types.FrameType, slot: int) -> tuple[int, int]:
+    address = int.from_bytes(read_bytes(id(frame) + _FRAME_DATA, _WORD), sys.byteorder) + _WORD * (_FIRST_SLOT + slot)
+    return address, int.from_bytes(read_bytes(address, _WORD), sys.byteorder)
+
+
+def slot_value(frame: types.FrameType, slot: int) -> Any:
+    """Return the operand in a *slot* of a frame that is about to execute an instruction. It must be an object."""
+    return py_object.from_buffer_copy((_slot_of(frame, slot)[1] & ~_TAG).to_bytes(_WORD, sys.byteorder)).value
+
+
+def replace_slot(frame: types.FrameType, slot: int, value: object) -> None:
+    """Put *value* in the place of that operand."""
+    address, word = _slot_of(frame, slot)
+    _add_reference(value)
+    ctypes.c_uint64.from_address(address).value = id(value)
+    if not word & _TAG:
+        _c_function("Py_DecRef", None, c_void_p)(word)
+
+
 # --- SQLite -----------------------------------------------------------------------------------------------------------
 
 

@@ -16,7 +16,7 @@ import itertools
 import threading
 import types
 import zlib
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from checker.model.introspection import codes_in
@@ -47,6 +47,7 @@ class UserCode:
         self.entries: set[str] = set()  # the names of the functions that the system itself calls
         self.thread_classes: set[str] = set()
         self.initial: list[types.CodeType] = []  # known before any step, and so the same in a fresh process
+        self.on_add: Callable[[types.CodeType], None] = lambda _code: None
         self._codes: set[types.CodeType] = set()  # of these functions, and of those inside of them
         self._functions: list[tuple[types.CodeType, set[str]]] = []
 
@@ -54,6 +55,7 @@ class UserCode:
         """Add a function with the *names* that it has."""
         self._functions.append((code, names))
         self._codes.update(codes_in(code))
+        self.on_add(code)
 
     def belongs_to_other_thread(self, code: types.CodeType) -> bool:
         """Check whether *code* is the user's, out of reach for the nodes, and another real thread may be running it."""

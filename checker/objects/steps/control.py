@@ -21,6 +21,7 @@ from typing import Any, Final
 
 from checker.errors import CannotCheckError, UsageError, did_you_mean
 from checker.model.caveats import Caveat, CaveatKind, untried
+from checker.model.determinism.second_process import COMPARING
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
 from checker.model.introspection import codes_in
 from checker.model.late_threads import REQUESTS, can_restart, grants
@@ -37,6 +38,7 @@ from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
 from checker.objects.memory.survey import CACHING_PACKAGES, Survey
 from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 from checker.objects.servers import clients
+from checker.objects.steps import set_order
 from checker.objects.world import boundary
 from checker.objects.world.clocks import timed_waits
 from checker.objects.world.disk import set_or_forget
@@ -94,6 +96,7 @@ class Control:
         libraries = [top_level(one.__name__) for one in self._own if one.__name__ != "builtins"]
         libraries = [name for name in libraries if name not in sys.stdlib_module_names]
         self.finder = PlaceFinder((*packages, *(name for name in libraries if not _is_user_module(name))), ignore)
+        self.finder.code.on_add = set_order.watch_table_reads
         for module in self._named:
             self.finder.add_module(module)
         self.finder.add((function, Way("what make= holds", is_shared=True)) for function in functions)
@@ -430,6 +433,8 @@ def _install() -> None:
     boundary.install()
     lifetimes.install()
     clients.install()
+    if not COMPARING.is_on:  # `forced_order.py` has replaced them
+        set_order.replace_iterators(set_order.order_in_step, only_in_steps=True)
     boundary.LIBRARY_HOOKS.add("grpc", _install_grpc)
     redirect(_BOOTSTRAP._find_and_load, _find_and_load)
     for function in (_BOOTSTRAP._find_spec, importlib.machinery.SourceFileLoader.get_code):

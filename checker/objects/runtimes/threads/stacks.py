@@ -16,7 +16,7 @@ import functools
 import inspect
 import sys
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Final, NamedTuple, TypeVar
 
 from checker.model.introspection import frames_from
@@ -122,6 +122,17 @@ def operands(frame: types.FrameType, position: StackPosition) -> list[Any]:
     return FrameSlots(frame, end := first + position.depth).values(first, end, None)
 
 
+def top_slots(code: types.CodeType) -> Iterator[tuple[dis.Instruction, int]]:
+    """Yield each instruction that can be reached, with the slot of its last operand."""
+    steps = list(dis.get_instructions(code))
+    depths, first = _depths(code, steps), _count_variables(code)
+    return ((step, first + depths[step.offset] - 1) for step in steps if step.offset in depths)
+
+
+def _count_variables(code: types.CodeType) -> int:
+    return len({*code.co_varnames, *code.co_cellvars}) + len(code.co_freevars)
+
+
 def _has_argument(frame: types.FrameType, value: object) -> bool:
     code, variables = frame.f_code, frame.f_locals
     return any(variables.get(name) is value for name in code.co_varnames[1 : code.co_argcount])
@@ -216,7 +227,7 @@ def _read_layout(code: types.CodeType) -> tuple[int, dict[int, StackPosition]]:
                 kept = depth - _OPERANDS[step.opname] if step.opname in _OPERANDS else None
             position = StackPosition(step.offset, step.opname, depth, kept)
             positions |= dict.fromkeys(range(step.offset, ends[place], 2), position)
-    return len({*code.co_varnames, *code.co_cellvars}) + len(code.co_freevars), positions
+    return _count_variables(code), positions
 
 
 def _depths(code: types.CodeType, steps: list[dis.Instruction]) -> dict[int, int]:

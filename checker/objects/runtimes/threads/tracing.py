@@ -21,12 +21,11 @@ from greenlet import getcurrent
 from checker.errors import UsageError
 from checker.model.describing.source_lines import LineTracer
 from checker.model.introspection import frames_from, module_of_frame
-from checker.objects.ground.line_coverage import TOOL, take_tool
+from checker.objects.ground.line_coverage import POINTS_TOOL, TOOL, take_tool
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.stacks import runs_for_signal
 
-_POINTS: Final = 3  # the tool id for lines; starts are seen under another one, which disables them
 _EVENTS: Final = monitoring.events
 _STARTS: Final = _EVENTS.PY_START | _EVENTS.PY_RESUME
 # Without the events of starts, Python reports the line of a lambda only until it has specialized the code.
@@ -56,12 +55,12 @@ class _LineEvents:
             self.watch(*self._waiting.pop())
 
     def _register(self) -> None:
-        if obstacle := take_tool(TOOL) or take_tool(_POINTS):
+        if obstacle := take_tool(TOOL) or take_tool(POINTS_TOOL):
             raise UsageError(f"threads cannot be preempted, since {obstacle}: run the test without that tool")
         for event in (_EVENTS.PY_START, _EVENTS.PY_RESUME):
             monitoring.register_callback(TOOL, event, self._on_start)
         for event in (_EVENTS.LINE, _EVENTS.JUMP):
-            monitoring.register_callback(_POINTS, event, self.on_line)
+            monitoring.register_callback(POINTS_TOOL, event, self.on_line)
         monitoring.set_events(TOOL, _STARTS)
         monitoring.restart_events()
 
@@ -69,7 +68,7 @@ class _LineEvents:
         """Turn on the lines of *code*, if it is the node's own. Outside of a traced step, let it wait."""
         if self.is_own is not None:
             if self.is_own(module, code.co_filename):
-                monitoring.set_local_events(_POINTS, code, _LOCAL_EVENTS)
+                monitoring.set_local_events(POINTS_TOOL, code, _LOCAL_EVENTS)
         elif len(self._waiting) < _MOST_WAITING:
             self._waiting.append((module, code))
         else:  # The search has ended, or compiles its code at each start. The next traced step begins anew.
@@ -89,7 +88,7 @@ class _LineEvents:
         frame = sys._getframe(1)
         module = module_of_frame(frame)
         if self.is_own is None or not self.is_own(module, code.co_filename):
-            monitoring.set_local_events(_POINTS, code, _EVENTS.NO_EVENTS)
+            monitoring.set_local_events(POINTS_TOOL, code, _EVENTS.NO_EVENTS)
             self.watch(module, code)
         elif RUNNING.is_here and ((identity(frame), code) == self._latest or not runs_for_signal(frame)):
             self._latest, scheduler = (identity(frame), code), RUNNING.node.memory.runtime
@@ -103,7 +102,7 @@ class _LineEvents:
 
 
 _LINES: Final = _LineEvents()
-for _tool in (TOOL, _POINTS):
+for _tool in (TOOL, POINTS_TOOL):
     atexit.register(monitoring.clear_tool_id, _tool)  # the callbacks would outlive this module's variables
 
 

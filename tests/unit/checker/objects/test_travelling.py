@@ -109,7 +109,7 @@ class Peer:
         self.send = node.send
 
     def go(self):
-        names = set("abcdefghij")
+        names = sorted("abcdefghij", key=lambda name: hash(name))
         {statement}
 
     def receive(self, _sender, _message):
@@ -143,7 +143,7 @@ def test_a_system_that_a_script_defines_is_compared(command, order, verdict, tmp
     [
         ("Record(1)", "pass"),
         ("Record(frozenset(names))", "pass"),
-        ("[Plain(names)]", "pass"),
+        ("[Plain(set(names))]", "pass"),
         ("Record(tuple(names))", "fail"),
         ("[Plain(list(names))]", "fail"),
         ("Record(dict.fromkeys(names))", "fail"),

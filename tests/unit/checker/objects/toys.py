@@ -135,10 +135,12 @@ class Sharing(Toy):
 
 
 class Listing(Toy):
-    """Makes a list of a set of texts, whose order is another one in every process."""
+    """Sorts texts by their hashes, which are other ones in every process."""
 
     def go(self) -> None:
-        self.names = list({*"abcdefghij"})  # two processes have the same order of five names too often
+        self.names = sorted(
+            "abcdefghij", key=lambda name: hash(name)
+        )  # two processes have the same order of five names too often
 
 
 listing = system_of(Listing)

@@ -1,4 +1,4 @@
-"""A choice by the order of a set fails under every hash seed."""
+"""A `System` that chooses by the order of a set fails under every hash seed."""
 
 import enum
 import os
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, ObjectSystem, Unbounded, check
+from checker import Bounds, EventKind, ObjectSystem, Step, Unbounded, check
 from checker.engine.watchdog import Watchdog
 from checker.model.determinism import second_process
 from checker.model.determinism.second_process import SWITCH
@@ -26,19 +26,32 @@ class Peer:
 
 
 class Chooser:
-    def __init__(self, _name, _node):
-        self.peers = {"p", "q"}
+    actors, local_kinds = ("a",), (EventKind("go", "go"),)
+
+    def __init__(self, choose):
+        self.choose = choose
+
+    def initial(self, _actor):
+        return ""
+
+    def step(self, _actor, _state, _event):
+        chosen = self.choose(set("pq"))
+        return None if chosen is False else Step(repr(chosen))
 
 
-def system_with(choose):
-    return ObjectSystem(["a"], Chooser, events={"go": lambda self: setattr(self, "chosen", choose(set("pq")))})
+class Named(Chooser):
+    """Another process can import it."""
+
+    def __reduce__(self):
+        return next(name for name, value in globals().items() if value is self)
 
 
-first = system_with(lambda peers: next(iter(peers)))
-hashing = system_with(lambda peers: hash(min(peers)) % 2)
-sorting = system_with(lambda peers: (sorted(peers), max(peers), list({1, 2})))
-looping = system_with(lambda peers: sum(len(peer) for peer in peers))
-refusing = ObjectSystem(["a"], Chooser, events={"go": lambda self: {"p", "q"}.pop() == "p" and self.peers.clear()})
+first = Named(lambda peers: next(iter(peers)))
+hashing = ObjectSystem(["a"], lambda *_: [], events={"go": lambda own: own.append(hash("p") % 2)})
+sorting = Named(lambda peers: (sorted(peers), max(peers), list({1, 2})))
+looping = Named(lambda peers: sum(len(peer) for peer in peers))
+refusing = Named(lambda peers: peers.pop() == "p")
+starting = ObjectSystem(["a"], lambda *_: {"first": hash("p")}, events={"go": lambda own: own.update(went=1)})
 
 
 @pytest.fixture(autouse=True)
@@ -64,11 +77,11 @@ def failed(system, **how):
     ],
 )
 def test_a_choice_is_found_in_a_system_without_a_name(choose):
-    assert failed(system_with(choose)) == ["deterministic_step"]
+    assert failed(Chooser(choose)) == ["deterministic_step"]
 
 
 def test_a_loop_whose_order_does_not_matter_passes_in_a_system_without_a_name():
-    assert failed(system_with(lambda peers: dict.fromkeys(peers, 0))) == []
+    assert failed(Chooser(lambda peers: sorted(dict.fromkeys(peers, 0)))) == []
 
 
 @pytest.mark.parametrize("seed", hash_seeds.SEEDS[:2])
@@ -104,11 +117,11 @@ def test_a_complete_search_compares_steps_after_its_time_is_up(monkeypatch):
 
     monkeypatch.setattr(ObjectSystem, "not_explored", run_out)  # A search calls it after its last level.
 
-    assert failed(first) == ["deterministic_step"]
+    assert failed(hashing) == ["deterministic_step"]
 
 
 def test_a_failed_simulation_says_why_it_has_compared_nothing():
-    report = check(system_with(lambda _: 1 / 0), strategy=Unbounded(runs=9, workers=1))
+    report = check(Chooser(lambda _: 1 / 0), strategy=Unbounded(runs=9, workers=1))
 
     assert (report.steps_compared, report.not_compared) == (0, "the search has ended before that test")
 
@@ -131,23 +144,9 @@ def test_a_report_names_the_set_of_a_pop(monkeypatch):
     assert "likely cause: the order of the set dict['free']" in failure.reason
 
 
-def make_with_a_choice(_name, _node):
-    return {"first": next(iter({"p", "q"})), "count": 0}
-
-
-def count_up(own):
-    own["count"] += 1
-
-
-starting = ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
-
-
 @pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=9, workers=1)}], ids=["full", "random"])
-@pytest.mark.parametrize("is_named", [True, False])
-def test_a_choice_in_make_is_not_blamed_on_an_event(is_named, how):
-    system = starting if is_named else ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
-
-    (failure,) = check(system, bounds=BOUNDS, **how).violations
+def test_a_choice_in_make_is_not_blamed_on_an_event(how):
+    (failure,) = check(starting, bounds=BOUNDS, **how).violations
 
     assert (failure.property, failure.schedule) == ("deterministic_step", ())
     assert failure.reason.startswith("a begins differently")
@@ -158,11 +157,13 @@ WITH_LIBRARY = """
 from checker import ObjectSystem
 import greetings
 
+FIRST = next(iter({"p", "q"}))
+
 def greet(node):
     node.sent.append(greetings.encode({"get", "put"}))
 
 def choose(node):
-    node.sent = [*node.sent, next(iter({"p", "q"}))] if len(node.sent) > 6 else node.sent
+    node.sent = [*node.sent, FIRST] if len(node.sent) > 6 else node.sent
 
 class Greeter:
     def __init__(self, *_):
@@ -178,7 +179,7 @@ system = ObjectSystem(["a"], Greeter, events={"greet": greet, "choose": choose})
         ("site-packages", [], 0, "pass"),
         ("site-packages", [], 1, "fail"),
         ("target", ["RECORD"], 0, "pass"),
-        ("target", ["RECORD", "direct_url.json"], 0, "fail"),  # the user's own project
+        ("target", ["RECORD", "direct_url.json"], 0, "pass"),  # the user's own project
     ],
 )
 def test_the_order_of_a_library_fails_no_step_and_hides_no_choice(tmp_path, folder, records, choices, verdict):
