@@ -132,9 +132,12 @@ class NodeMemory:
         if not errors:
             del self.swallowed
 
-    def forget_set_order(self) -> None:
-        """Take back the choice of an event that has turned out to be impossible."""
-        self.__dict__.pop("reverses_sets", None)
+    def take_back_draws(self, stream: tuple[int, int] | None, reverses_sets: bool | None) -> None:
+        """Give these fields the values that they had before an event that has turned out to be impossible."""
+        if stream is not None:
+            self.stream = stream
+        if reverses_sets is None:
+            self.__dict__.pop("reverses_sets", None)
 
     def has(self, field: str) -> bool:
         """Check whether *field* is stored. Reading a dict would store an empty one."""

@@ -48,7 +48,7 @@ def unpacked(peers):
 
 
 READERS = {
-    "loop": lambda peers: [peer for peer in peers],
+    "loop": lambda peers: [str(peer) for peer in peers],
     "frozen": lambda peers: tuple(frozenset(peers)),
     "list": lambda peers: list(peers),
     "star": lambda peers: [*peers],
