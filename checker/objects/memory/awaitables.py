@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import gc
+import sys
 import types
 import weakref
 from collections.abc import Callable, Iterator
@@ -121,6 +122,16 @@ def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Cont
     return lambda thing: Contents(tuple([getattr(thing, name) for name in names]), can_change, has_attributes=False)
 
 
+def describes_the_search(local: Any) -> bool:
+    """Check whether *local* has what runs in the real process: its event loop, or the contexts of its command line."""
+    of_click = getattr(sys.modules.get("click.globals"), "_local", None)
+    return local is of_click or type(local).__module__.startswith("asyncio")
+
+
+def _read_local(local: Any) -> Contents:
+    return Contents(() if describes_the_search(local) else (*vars(local).items(),), has_attributes=False)
+
+
 def _read_pool(pool: Any) -> Contents:
     """Read a pool of threads. Only in a node with threads does it have workers and a queue."""
     workers = (len(pool._threads), pool._idle_semaphore, pool._work_queue) if pool._threads else ()
@@ -140,7 +151,7 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     "builtins.getset_descriptor": _read_settings("__qualname__", can_change=False),
     "concurrent.futures.thread.ThreadPoolExecutor": _read_pool,
     "_thread._ThreadHandle": _read_settings(can_change=False),
-    "_thread._local": lambda local: Contents((*vars(local).items(),), has_attributes=False),
+    "_thread._local": _read_local,
     "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
     "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
     "multidict._multidict.MultiDict": _read_items,

@@ -29,6 +29,7 @@ from checker.objects.ground.redirects import (
     redirect,
     replacement_of,
 )
+from checker.objects.memory.awaitables import describes_the_search
 from checker.objects.memory.holders import BASIC, read_queue
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads import hashes, locks
@@ -300,7 +301,7 @@ def _values_in(thread: NodeThread, local: Any) -> dict[str, Any]:
     values = next((values for one, values in thread.locals if one is local), None)
     if values is None:
         kind, real = type(local), _LOCAL["__getattribute__"](local, "__dict__")
-        inherits = thread.number == 0 and bool(real) and not kind.__module__.startswith("asyncio")
+        inherits = thread.number == 0 and bool(real) and not describes_the_search(local)
         values = dict(real) if inherits else {}
         thread.locals.append((local, values))
         code = getattr(kind.__init__, "__code__", None)

@@ -17,6 +17,7 @@ from contextlib import closing, nullcontext
 from pathlib import Path
 from textwrap import dedent
 
+import click
 import pytest
 
 from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
@@ -85,6 +86,24 @@ def test_a_request_to_fastapi_changes_only_caches():
 
     assert answers == [["hello"], ["hello"]]
     assert "fastapi" not in str(system.not_explored())
+
+
+def test_a_program_that_uses_click_does_not_have_the_command_that_tests_it_in_its_state():
+    write("import click, time; click.command()(lambda: time.sleep(1000))()")
+    system = programs("main.py", names="a")
+
+    with click.Context(click.Command("check"), obj=(progress := [])):
+        first = system.step("a", system.initial("a"), Local("time_jump"))
+        progress.append("the time is up")
+
+        assert system.step("a", system.initial("a"), Local("time_jump")) == first
+
+
+def test_a_main_thread_does_not_inherit_the_contexts_of_click():
+    system = ObjectSystem(["a"], lambda *_: [click.get_current_context(silent=True) is None], interleave="lines")
+
+    with click.Context(click.Command("check")):
+        assert list(system.initial("a")) == [True]
 
 
 STORE = """
