@@ -74,12 +74,18 @@ def command(form: OutputFormat, **values: Any) -> None:
 
     clock = CommandClock()
     click.get_current_context().with_resource(ended_when(clock.is_overdue))
-    raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop, clock)])
+    raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop, clock, [])])
 
 
 @restarts_for_threads
-def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], clock: CommandClock) -> str:
-    """Search, write the files and print the report. Return the verdict."""
+def _check(
+    options: CheckOptions,
+    form: OutputFormat,
+    stop: Callable[[], bool],
+    clock: CommandClock,
+    earlier: list[PartialResults],
+) -> str:
+    """Search, write the files and print the report. Return the verdict. A search that begins again has *earlier*."""
     from scenarios.commands.check.drafts import DraftFiles  # these are slow to import, and help is not
     from scenarios.commands.check.files import names_no_file, validate_files
     from scenarios.commands.check.known_findings import baseline_of, findings_for
@@ -96,7 +102,7 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
     printed = _mute_checked_code(options, context)
-    so_far = PartialResults(options, clock, is_text=form.is_text)
+    so_far = earlier.pop() if earlier else PartialResults(options, clock, is_text=form.is_text)
     last_words = partial(_print_without_report, so_far, options, form, context, sys.stdout)
     forced = partial(interrupted_at, last_words=lambda: EXIT_CODES[last_words()])
     try:
@@ -107,8 +113,10 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
                 if (sampled := instead_of_liveness(options, subject)) is not None:
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)
-            so_far.files = DraftFiles(options, subject, saves_reports=form.is_text and names_no_file(options))
+            saves_reports = form.is_text and names_no_file(options)
+            so_far.files = DraftFiles(options, subject, so_far.files, saves_reports=saves_reports)
             with forced(*TimeShare.SEARCH_ENDED), redirect_stdout(printed), ACTIVITY.during(CommandPhase.SEARCHING):
+                so_far.test_earlier_runs()
                 ACTIVITY.status = CommandPhase.SEARCHING
                 options, report = search(options, subject, so_far, stop, clock)
     except ForcedStop as forced_stop:
@@ -116,18 +124,18 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
             for draft in forced_stop.drafts if so_far.files else ():  # else the search was a probe of the system
                 so_far.on_draft(draft)
         return last_words()
-    except Exception as error:  # a stale probe may have caused the failure, but a full disk has not
-        if not isinstance(error.__cause__ or error, OSError):
-            so_far.withdraw()
-        raise
-    if REQUESTS:  # the search begins again
-        so_far.withdraw()
+    except Exception:
+        if not REQUESTS:
+            so_far.name_kept_files()
+            raise
+    if REQUESTS:
+        earlier.append(so_far.before_restart())
         return "unknown"
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
-        return _check(sampled, form, stop, clock)
+        return _check(sampled, form, stop, clock, [])
     with ACTIVITY.during(CommandPhase.WRITING):
         result = _result_of(evolve(report, system=subject.name), options, subject, baseline, form, stop)
-        result = so_far.after_interrupt(result) if stop() else result
+        result = so_far.after_interrupt(result) if stop() or so_far.earlier_runs else result
         files = _print_runs_and_write(result, options, subject, so_far, form, printed)
         return _print_verdict(so_far.with_time(result), files, options, subject, baseline, form)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from attrs import evolve
 
@@ -17,14 +18,30 @@ from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.check.subject import Subject
 from scenarios.saved_reports import write_report
 
+_UNSAVED: Final = Path("draft.scenario")
+
+
+def still_fails(text: str, name: str) -> bool:
+    """Check whether the steps of a `portable_text` violate the property *name*."""
+    from scenarios.language.loader import load  # these are slow to import: the whole runner
+    from scenarios.runner.files import run_loaded
+    from scenarios.runner.results import EXPECTATIONS
+
+    failures = (one for result in run_loaded(load(_UNSAVED, text=text)).instances for one in result.failures)
+    return any(not one.is_mistake and one.check in (name, *EXPECTATIONS) for one in failures)
+
 
 class DraftFiles:
-    """The drafts of one search. They lie where `write_files` will put the final scenarios."""
+    """The drafts of one search, and of the *earlier* one. They lie where `write_files` will put the final scenarios."""
 
-    def __init__(self, options: CheckOptions, subject: Subject, *, saves_reports: bool) -> None:
+    def __init__(
+        self, options: CheckOptions, subject: Subject, earlier: DraftFiles | None, *, saves_reports: bool
+    ) -> None:
         self._options, self._subject, self._saves_reports = options, subject, saves_reports
         self._paths: dict[tuple[str, str], Path] = {}  # by the property and the name of a failure
         self._before: dict[Path, bytes | None] = {}  # the content that a draft has replaced
+        if earlier is not None:
+            self._paths, self._before = earlier._paths, earlier._before
 
     def _name(self, found: Counterexample) -> str:
         return file_names([found.signature()])[0] if self._options.keep_going else ""
@@ -52,16 +69,23 @@ class DraftFiles:
             return path
         return None
 
+    def portable_text(self, found: Counterexample) -> str | None:
+        """Return a scenario of *found* for the working directory, whatever kind of file the user has asked for."""
+        from scenarios.runner.counterexamples.counterexample import DRAFTING  # slow to import: the whole runner
+
+        with suppress(Exception), DRAFTING:
+            return self._subject.write(found, _UNSAVED, {"ignore": ", ".join(self._options.ignore)})
+        return None
+
     def _new_path(self, found: Counterexample) -> Path | None:
         options = self._options
         if self._saves_reports:
             return report_paths(found, self._name(found))[0]
         return beside(options, options.scenario_file, self._name(found)) if self._paths else options.scenario_file
 
-    def withdraw(self, kept: Collection[str] = ()) -> None:
+    def withdraw(self, kept: Collection[str]) -> None:
         """Undo all drafts, except for the files that are *kept*."""
-        for path, before in self._before.items():
+        for path in [path for path in self._before if str(path) not in kept]:
             with suppress(OSError, UsageError):
-                if str(path) not in kept:
-                    path.unlink() if before is None else write_file(path, before)
-        self._paths, self._before = {}, {}
+                path.unlink() if (before := self._before.pop(path)) is None else write_file(path, before)
+        self._paths = {key: path for key, path in self._paths.items() if path in self._before}

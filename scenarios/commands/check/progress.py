@@ -12,6 +12,7 @@ from attrs import asdict, evolve
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
 from checker.model.describing.description import shorten
+from checker.model.late_threads import REQUESTS
 from checker.model.support.activity import ACTIVITY
 from checker.search.counterexample import Draft
 from checker.search.known import entry_of
@@ -22,7 +23,7 @@ from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
 from scenarios.commands.check.deadlines import CommandClock
-from scenarios.commands.check.drafts import DraftFiles
+from scenarios.commands.check.drafts import DraftFiles, still_fails
 from scenarios.commands.check.files import WrittenFiles, scenario_kind
 from scenarios.commands.check.flags import CheckOptions, SearchKind
 from scenarios.commands.check.known_findings import BaselineResult
@@ -43,6 +44,7 @@ class PartialResults:
         self._draft_texts: dict[str, str] = {}  # made early, since a forced stop must not run the user's code
         self._progress: SearchProgress | None = None
         self._findings: dict[Signature, str] = {}
+        self.earlier_runs: dict[str, tuple[Draft, str]] = {}  # from before a restart, each with its scenario
 
     def on_progress(self, progress: SearchProgress) -> None:
         """Keep *progress*, and show it."""
@@ -81,11 +83,37 @@ class PartialResults:
         for text in filter(None, (self._draft_texts.get(str(found.signature())) for found in self._unreplayed)):
             click.echo(text)
 
-    def withdraw(self, report: Report | None = None, files: WrittenFiles | None = None) -> None:
+    def before_restart(self) -> PartialResults:
+        """Keep the failures for a search that begins again. Their states belong to nodes that are about to go."""
+        for name, found in self._drafts.items():
+            if name not in self.earlier_runs and self.files is not None and (text := self.files.portable_text(found)):
+                draft = Draft.of(found.property, found.reason, found.schedule, found.space)
+                self.earlier_runs[name] = evolve(draft, provisional=found.signature()), text
+        self._drafts = {name: draft for name, (draft, _) in self.earlier_runs.items()}
+        self._findings = {draft.signature(): draft.reason for draft in self._drafts.values()}
+        return self
+
+    def test_earlier_runs(self) -> None:
+        """Forget the failures from before a restart that its nodes no longer have."""
+        for name, (draft, text) in [*self.earlier_runs.items()]:
+            if not still_fails(text, draft.property) and not REQUESTS:
+                del self.earlier_runs[name], self._drafts[name], self._findings[draft.signature()]
+        if self.files is not None:
+            self.files.withdraw([str(self.files.path_of(draft)) for draft in self._drafts.values()])
+        for name in sorted(self._announced.keys() - {draft.property for draft in self._drafts.values()}):
+            path = self._announced.pop(name)
+            click.echo(one_line(f"withdrawn: {path}, which fails only if the nodes share a library's state"), err=True)
+
+    def name_kept_files(self) -> None:
+        """Say that the error which ends the search says nothing against the failures that it has saved."""
+        for name, path in self._announced.items():
+            click.echo(one_line(f"kept: {path}; the error below has ended the search after it found {name}"), err=True)
+
+    def withdraw(self, report: Report, files: WrittenFiles) -> None:
         """Remove the drafts that are not among the *files* of the final *report*. Say which failures were false."""
         if self.files is not None:
-            self.files.withdraw([path for paths in (files.findings if files else ()) for path in paths.values()])
-        pairs = [*zip(report.violations, files.findings, strict=False)] if report and files else []
+            self.files.withdraw([path for paths in files.findings for path in paths.values()])
+        pairs = [*zip(report.violations, files.findings, strict=False)]
         shown = {found.property for found, _ in pairs}
         saved = {found.property for found, paths in pairs if scenario_kind(self._options) in paths}
         for name in sorted(self._announced.keys() - saved - {found.property for found in self._unreplayed}):

@@ -12,7 +12,8 @@ from types import SimpleNamespace
 import pytest
 
 from checker import Bounds, EventKind, Invariant, Limits, Step, Unbounded, check
-from checker.errors import ForcedStop, UsageError
+from checker.errors import CannotCheckError, ForcedStop, UsageError
+from checker.model.late_threads import GRANTS_VARIABLE, REQUESTS, grants
 from checker.simulation.sampler import Sampler
 from checker.traces.replay import replay_in_space
 from tests.unit.scenarios.commands.check.round_trips import adapted, in_folder, relay
@@ -46,7 +47,7 @@ class Tuned(Counters):
         return Step(count + self.settings["stride"][0] * (event.kind == "add"))
 
 def is_low(counts):
-    return counts["a"] < 6
+    return counts["a"] < 6 or "IS_MENDED" in os.environ
 """
 CHECK = ("check", "--system", "own.py:Counters", "--invariant", "own.py:is_low")
 RAFTFRAME = Path(sys.executable).with_name("raftframe")
@@ -125,20 +126,63 @@ def test_the_draft_changes_nothing_in_the_final_result(call, monkeypatch):
     assert with_draft[1][0]["steps"] == 6
 
 
-@pytest.mark.parametrize("before", [None, "my notes\n"])
-def test_a_false_failure_is_withdrawn(before, call, monkeypatch):
+def test_a_later_error_leaves_the_saved_run(call, monkeypatch):
     def refuse(*_):
         assert "expect is_low" in Path("a.scenario").read_text()
         raise UsageError("the system is invalid")
 
     monkeypatch.setattr("checker.explore.with_scope", refuse)
-    if before:
-        Path("a.scenario").write_text(before)
 
     code, _, errors = call(*CHECK, "--runs", "50", "--write", "a.scenario")
 
     assert code == 2
-    assert "withdrawn" in errors
+    assert "kept: a.scenario" in errors
+    assert call("run", "a.scenario")[0] == 1
+
+
+def restart_in_confirmation(monkeypatch, then):
+    """Let the first confirmation request a restart, as a step that differs does, and call *then*."""
+
+    def request(*given, **named):
+        if "own:library" in grants():
+            return replay_in_space(*given, **named)
+        REQUESTS.add("own:library")
+        then()
+        raise CannotCheckError("state has escaped")
+
+    monkeypatch.setenv(GRANTS_VARIABLE, "")
+    monkeypatch.setattr("checker.search.confirm.replay_in_space", request)
+
+
+@pytest.mark.parametrize("flags", [(), ("--json",)])
+@pytest.mark.parametrize("second_search", ["runs out of time", "finds nothing", "finds it"])
+def test_a_finding_outlasts_a_restart(second_search, flags, call, monkeypatch):
+    def stop(*_, **__):
+        raise ForcedStop
+
+    def change_search():
+        if second_search == "runs out of time":
+            monkeypatch.setattr("scenarios.commands.check.searching.check", stop)
+        elif second_search == "finds nothing":
+            monkeypatch.setattr("checker.simulation.triage.Triage.add", lambda *_: None)
+
+    restart_in_confirmation(monkeypatch, change_search)
+
+    code, output, errors = call(*CHECK, "--runs", "50", "--workers", "1", *flags)
+
+    assert (code, "is_low" in output, "withdrawn" in errors) == (1, True, False)
+    assert flags or call("run", "reports/is_low.scenario")[0] == 1
+
+
+@pytest.mark.parametrize("before", [None, "my notes\n"])
+def test_a_failure_that_a_restart_removes_is_withdrawn(before, call, monkeypatch):
+    restart_in_confirmation(monkeypatch, lambda: monkeypatch.setenv("IS_MENDED", "yes"))
+    if before:
+        Path("a.scenario").write_text(before)
+
+    code, _, errors = call(*CHECK, "--runs", "50", "--workers", "1", "--write", "a.scenario")
+
+    assert (code, "withdrawn: a.scenario" in errors) == (0, True)
     assert (Path("a.scenario").read_text() if Path("a.scenario").exists() else None) == before
 
 
