@@ -37,6 +37,7 @@ class Alarm:
 
     def __init__(self, clock: SearchClock, end_s: float) -> None:
         self._clock, self.end_s = clock, end_s
+        self._seen_s = float("-inf")  # by the watching thread
         self._places: Counter[str] = Counter()
         self._thread = threading.get_ident()
         self._caller: FrameType | None = None
@@ -64,7 +65,8 @@ class Alarm:
         return next(((place, count / self._places.total()) for place, count in self._places.most_common(1)), None)
 
     def _ring(self, _signal: int, frame: FrameType | None) -> None:
-        if self._clock.wall() <= self.end_s or (place := self._place(frame)) == OURS:
+        """Handle the signal. It may come within a step, where every clock would be that of the node."""
+        if self.end_s > self._seen_s or (place := self._place(frame)) == OURS:
             return
         end = TimeIsUp()
         GUARD.note(end)  # a node that caught it would take a step that its code never takes
@@ -75,7 +77,8 @@ class Alarm:
         while not self._ends_within(LOOK_EVERY_S if self._places.total() < MOST_LOOKS else 10 * LOOK_EVERY_S):
             place = self._place(sys._current_frames().get(self._thread))
             self._places[place] += 1
-            if self._clock.wall() > self.end_s and place != OURS:  # our own code looks at the time itself
+            self._seen_s = self._clock.wall()
+            if self._seen_s > self.end_s and place != OURS:  # our own code looks at the time itself
                 self._interrupt()
                 self._ends_within(10 * LOOK_EVERY_S)  # time to clean up; then once more, if a step has caught it
 
