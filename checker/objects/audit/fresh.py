@@ -50,6 +50,7 @@ class FreshProcess:
     def __init__(self, answer: Callable[..., Any], prepare: Callable[[Any], object]) -> None:
         self._owner = os.getpid()
         self.end_reason = "it has ended"
+        self.is_superseded = False  # it has ended, and another one judges the same code
         self._count = 0
         self._counts: collections.Counter[Hashable] = collections.Counter()
         requests, answers = os.pipe(), os.pipe()
@@ -134,27 +135,31 @@ class FreshProcess:
             raise NoAnswer(self._silence)
 
 
-_LIVING: Final[collections.deque[weakref.ref[FreshProcess]]] = collections.deque()
+_LIVING: Final[weakref.WeakKeyDictionary[FreshProcess, str]] = weakref.WeakKeyDictionary()
 MAX_LIVING: Final = 4
 
 
-def start(answer: Callable[..., Any], prepare: Callable[[Any], object] = bool) -> FreshProcess | None:
-    """Return a fresh process, or None if there can be none. The oldest one ends if there are too many."""
+def start(answer: Callable[..., Any], prepare: Callable[[Any], object] = bool, code: str = "") -> FreshProcess | None:
+    """Return a fresh process for a system with this *code*, or None if there can be none.
+
+    If there are too many, the oldest one of other code ends. Without such a one, a size or a setting of this code gives
+    up its own, and the first one goes on judging that code.
+    """
     if os.environ.get(SWITCH) == "off" or not hasattr(os, "fork"):
         return None
-    while len(_LIVING) >= MAX_LIVING:
-        if (old := _LIVING.popleft()()) is not None:
-            old.end_reason = (
-                f"only the {MAX_LIVING} newest systems and cluster sizes keep one; to check for hidden state, "
-                "run this test alone, with one size"
-            )
-            old.end()
+    if len(living := [process for process in _LIVING if process.end.alive]) >= MAX_LIVING:
+        old = next((process for process in living if _LIVING[process] != code), living[1])
+        old.end_reason = (
+            f"only the {MAX_LIVING} newest systems keep one; to check for hidden state, run this test alone"
+        )
+        old.is_superseded = _LIVING[old] == code
+        old.end()
     try:
         with outside():
             process = FreshProcess(answer, prepare)
     except OSError:  # the system has no room for one more
         return None
-    _LIVING.append(weakref.ref(process))
+    _LIVING[process] = code
     return process
 
 

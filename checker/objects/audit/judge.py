@@ -36,7 +36,7 @@ class Judge:
 
     def __init__(self, runner: ObjectRunner) -> None:
         self._runner = runner
-        self._process = fresh.start(partial(_answer, runner), partial(_prepare, runner))
+        self._process = fresh.start(partial(_answer, runner), partial(_prepare, runner), runner.driver.program.key)
         self.gaps: set[str] = set() if hasattr(os, "fork") else {fresh.NO_FORK_GAP}
         self._deaths: dict[ActorId, BlockingCallError | None] = {}  # why the object of a node cannot be made
 
@@ -92,7 +92,9 @@ class Judge:
 
     def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...], *, may_wait: bool) -> Observation | None:
         driver = self._runner.driver
-        if self._process is None or actor in driver.program.servers:  # A server compares its own answers.
+        if self._process is None or self._process.is_superseded:
+            return None
+        if actor in driver.program.servers:  # A server compares its own answers.
             return None
         # A waiting child gets each event alone. Only one pickle of all keeps the objects that they share.
         request = actor, vars(driver.addresses), () if may_wait else events

@@ -2,12 +2,12 @@
 
 import subprocess
 import sys
-from collections import deque
+from weakref import WeakKeyDictionary
 
 import pytest
 from click.testing import CliRunner
 
-from checker import Bounds, ObjectSystem, RaftAdapter, check, make_state
+from checker import Bounds, Local, ObjectSystem, RaftAdapter, check, make_state
 from checker.objects.audit import fresh
 from checker.workloads import Service
 from examples.small_raft import Server, cluster, server
@@ -103,8 +103,20 @@ def test_options_of_pytest_set_the_seed_and_the_runs(runs, code, tmp_path):
 
 def test_an_evicted_fresh_process_names_the_way_out(monkeypatch):
     monkeypatch.delenv(fresh.SWITCH, raising=False)
-    monkeypatch.setattr(fresh, "_LIVING", deque())
-    oldest, *_newer = [fresh.start(str) for _ in range(fresh.MAX_LIVING + 1)]
+    monkeypatch.setattr(fresh, "_LIVING", WeakKeyDictionary())
+    oldest, *_newer = [fresh.start(str, code=str(number)) for number in range(fresh.MAX_LIVING + 1)]
 
     with pytest.raises(fresh.NoAnswer, match="run this test alone"):
         oldest.ask(1)
+
+
+def test_many_settings_of_one_system_give_no_warning_about_fresh_processes(monkeypatch):
+    monkeypatch.delenv(fresh.SWITCH, raising=False)
+    system = ObjectSystem(["a"], lambda *_: [], events={"go": lambda own: own.append(1)})
+    variants = [system.with_settings({"max_delay_s": seconds}) for seconds in range(1, fresh.MAX_LIVING + 3)]
+    states = [variant.initial("a") for variant in variants]
+
+    for variant, state in zip(variants, states, strict=True):
+        variant.step("a", state, Local("go"))
+
+    assert [variant.not_explored() for variant in variants] == [None] * len(variants)
