@@ -16,8 +16,8 @@ import sys
 import sysconfig
 import types
 import weakref
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager
 from ctypes import c_char_p, c_int, c_void_p, py_object
 from functools import cache, partial
 from typing import Any, Final
@@ -287,6 +287,19 @@ def exchange_counters(first: itertools.count[Any], second: itertools.count[Any])
     size = itertools.count.__basicsize__ - _HEADER
     for counter, body in ((first, body_of(second)), (second, body_of(first))):
         ctypes.memmove(id(counter) + _HEADER, body, size)
+
+
+@contextmanager
+def field_replaced(thing: Any, old: object, new: object) -> Iterator[None]:
+    """Let an object of a C class refer to *new* for a while, in the field that has *old*."""
+    require_known_layout()
+    offset = _HEADER + _WORD * memoryview(body_of(thing)).cast("P").tolist().index(id(old))
+    field = c_void_p.from_address(id(thing) + offset)
+    field.value = id(new)
+    try:
+        yield
+    finally:
+        field.value = id(old)
 
 
 def mark_finalized(thing: Any) -> None:

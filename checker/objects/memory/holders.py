@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from checker.model.introspection import read_cell
 from checker.objects.ground.loans import C_METHODS
-from checker.objects.ground.raw_memory import exchange_counters
+from checker.objects.ground.raw_memory import exchange_counters, field_replaced
 
 Items = tuple[Any, ...]
 CACHE: Final = type(functools.cache(len))
@@ -135,6 +135,28 @@ def read_cache(cache: Any) -> Items:
     """Return what `lru_cache` has stored, from the oldest entry to the newest, and its function."""
     own = [one for one in gc.get_referents(cache) if one is not vars(cache) and not isinstance(one, type)]
     return tuple([one for one in own if not _is_index(one)])
+
+
+def cache_entries(cache: Any) -> Items:
+    """Return the keys and the results of an `lru_cache` with a size, in turn, from the oldest entry to the newest."""
+    links = gc.get_referents(cache)[1 : 1 + 3 * cache.cache_info().currsize]  # each with its key, result and class
+    del links[2::3]
+    return tuple(links)
+
+
+def fill_cache(cache: Any, entries: Items) -> None:
+    """Give an empty `lru_cache` these `cache_entries`. Only a call can add one, so a stand-in answers the calls."""
+    _index, function, keywords_mark = gc.get_referents(cache)[1:4]
+    results, is_typed = iter(entries[1::2]), cache.cache_parameters()["typed"]
+    with field_replaced(cache, function, lambda *_given, **_named: next(results)):
+        for key in entries[::2]:
+            words = key if type(key) is tuple else (key,)
+            count = next((place for place, word in enumerate(words) if word is keywords_mark), None)
+            if count is None:
+                cache(*words[: len(words) // (1 + is_typed)])
+            else:  # With `typed`, the classes of all arguments come last.
+                names = (len(words) - 1 - count * (1 + is_typed)) // (2 + is_typed)
+                cache(*words[:count], **dict(in_pairs(words[count + 1 : count + 1 + 2 * names])))
 
 
 def _is_index(thing: Any) -> bool:

@@ -22,10 +22,9 @@ from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import addresses_in
 from checker.objects.ground.redirects import note_run_gap
 from checker.objects.ground.values import ATOMS
-from checker.objects.memory.holders import BASIC, Holder, Items, in_pairs
+from checker.objects.memory.holders import BASIC, Holder, Items, cache_entries, fill_cache, in_pairs
 from checker.objects.memory.paths import identity
 from checker.objects.memory.places import ABSENT, PlaceFinder, StatePlace, Way, is_special
-from checker.objects.memory.sized_caches import CacheEntries, can_refill, refill
 
 Changes = tuple[tuple[int, Items], ...]  # the number of a place, and its contents; of a namespace, names and values
 _DICT, _SET = BASIC[dict], BASIC[set]
@@ -96,16 +95,9 @@ class Variables:
         for number, items in changes:
             if number >= 0:
                 _write(self.finder.places[number], items)
-                continue
-            way, cache = self.finder.caches[-1 - number]
-            if not way.is_ignored and can_refill(cache):
-                refill(cache, items[0])
+            elif not self.finder.caches[-1 - number][0].is_ignored:
+                fill_cache(self.finder.caches[-1 - number][1], items)
         self._dirty = None
-
-    @property
-    def loses_caches(self) -> bool:
-        """True if `write` cannot bring back the entries of an `lru_cache` that matters."""
-        return not all(way.is_ignored or can_refill(cache) for way, cache in self.finder.caches)
 
     def read(self) -> tuple[Changes, Changes]:
         """Return the changes that tell states apart, and the ignored ones.
@@ -122,7 +114,7 @@ class Variables:
                 self._note(place, items, found)
         for number, (way, cache) in enumerate(self.finder.caches):
             if cache.cache_info().currsize:
-                found[way.is_ignored].append((-1 - number, (CacheEntries(cache),)))
+                found[way.is_ignored].append((-1 - number, cache_entries(cache)))
         if self._sorted != len(self.finder.places):
             self._group()
         return tuple(found[0]), tuple(found[1])

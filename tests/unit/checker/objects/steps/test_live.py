@@ -18,7 +18,6 @@ from dataclasses import dataclass
 from functools import lru_cache
 from operator import methodcaller
 from pathlib import Path
-from random import Random
 
 import pytest
 
@@ -168,49 +167,39 @@ def test_a_refused_call_is_a_usage_error(live):
         take(live, "connect")
 
 
-@lru_cache(maxsize=4, typed=True)
-def remembered(number):
-    return number
-
-
-@pytest.mark.parametrize(("ignore", "is_live"), [([], False), (["remembered"], True)])
-def test_a_typed_cache_with_a_size_needs_steps_unless_it_is_ignored(ignore, is_live):
-    system = ObjectSystem(["a"], lambda _name, _node: remembered(1), ignore=ignore)
-
-    assert (system.live() is not None) == is_live
-
-
 @lru_cache(maxsize=3)
-def list_for(*_given, **_named):
+def remembered(*_given, **_named):
     return []
 
 
-CALLS = [lambda: list_for(1), lambda: list_for("a", b=2), lambda: list_for((1, 2)), list_for, list_for.cache_clear]
+@lru_cache(maxsize=3, typed=True)
+def remembered_by_type(*_given, **_named):
+    return []
 
 
-def use_cache(kept, number):
-    if (found := CALLS[int(number)]()) is not None:
-        found.append(number)
-        kept.append(len(found))
+CALLS = [((1,), {}), (((1,),), {}), ((1, 2), {"a": 3}), ((1,), {}), ((), {"a": 1, "b": 2}), ((1, 2), {"a": 3})]
+CALLS += [(((1,),), {}), ((), {"a": 1, "b": 2}), ((), {}), ((1.0,), {}), ((1,), {})]
 
 
-def test_each_live_node_has_the_entries_that_a_process_of_its_own_would_have():
-    numbers = {name: Random(name).choices("01230123012301234", k=60) for name in "ab"}
-    expected = {name: [] for name in numbers}
-    for name, kept in expected.items():
-        for number in numbers[name]:
-            use_cache(kept, number)
-        list_for.cache_clear()
-    system = ObjectSystem(["a", "b"], lambda _name, _node: [], on_message=lambda kept, _, one: use_cache(kept, one))
-    nodes = system.live()
-    states = dict(nodes.begin(0))
+@pytest.mark.parametrize("cached", [remembered, remembered_by_type])
+def test_each_live_node_has_its_own_entries_in_a_cache_with_a_size(cached):
+    def call(counts):
+        given, named = CALLS[len(counts)]
+        (found := cached(*given, **named)).append(None)
+        counts.append(len(found))
 
-    for pair in zip(*numbers.values(), strict=True):
-        for name, number in zip(numbers, pair, strict=True):
-            states[name] = nodes.step(0, name, states[name], Deliver("a", number), "").state
+    expected = []
+    for _ in CALLS:
+        call(expected)
+    system = ObjectSystem(["a", "b"], lambda _name, _node: [], events={"call": call})
 
-    assert {name: system.read(state, list) for name, state in states.items()} == expected
-    nodes.close()
+    with closing(system.live()) as nodes:
+        states = dict(nodes.begin(0))
+        for name in "ab" * len(CALLS):
+            states[name] = nodes.step(0, name, states[name], Local("call"), "").state
+
+        assert [list(state) for state in states.values()] == [expected] * 2
+    assert max(expected) > 1
 
 
 class Slotted:
@@ -247,15 +236,15 @@ def use_late_cache(kept):
     kept.append(late_cache.square(2))
 
 
-def test_a_cache_that_live_nodes_lose_rules_out_a_pass(tmp_path, monkeypatch):
-    (tmp_path / "late_cache.py").write_text("import functools\nsquare = functools.lru_cache(4, True)(lambda x: x * x)")
+def test_a_cache_that_a_step_imports_allows_a_pass(tmp_path, monkeypatch):
+    (tmp_path / "late_cache.py").write_text("import functools\nsquare = functools.lru_cache(4)(lambda x: x * x)")
     monkeypatch.syspath_prepend(tmp_path)
     system = ObjectSystem(["a"], lambda _name, _node: [], events={"go": use_late_cache})
 
     report = check(system, strategy=Unbounded(seed=0, runs=2, workers=1))
     sys.modules.pop("late_cache", None)
 
-    assert report.verdict == "unknown" and "an lru_cache" in report.not_explored
+    assert report.verdict == "pass"
 
 
 class Cleaner:
