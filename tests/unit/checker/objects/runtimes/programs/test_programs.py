@@ -90,13 +90,13 @@ def test_a_request_to_fastapi_changes_only_caches():
 
 def test_a_program_that_uses_click_does_not_have_the_command_that_tests_it_in_its_state():
     write("import click, time; click.command()(lambda: time.sleep(1000))()")
-    system = programs("main.py", names="a")
+    runner = programs("main.py", names="a").runner
 
-    with click.Context(click.Command("check"), obj=(progress := [])):
-        first = system.step("a", system.initial("a"), Local("time_jump"))
-        progress.append("the time is up")
+    with click.Context(click.Group("raftframe")):
+        runner.begin("a")
 
-        assert system.step("a", system.initial("a"), Local("time_jump")) == first
+    assert click.Command in runner.kinds
+    assert click.Group not in runner.kinds
 
 
 def test_a_main_thread_does_not_inherit_the_contexts_of_click():
