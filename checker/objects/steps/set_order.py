@@ -172,7 +172,7 @@ def in_ascending_order(members: Any) -> list[Any] | None:
 
 
 def _may_hash_text(kind: type) -> bool:
-    is_plain = kind.__hash__ is object.__hash__ or kind is int or kind is float
+    is_plain = kind in (int, float) or getattr(kind, "__hash__", None) is object.__hash__
     return not is_plain and not kind.__module__.startswith("checker.objects.")
 
 
