@@ -86,7 +86,7 @@ class AdaptedCluster(RaftCluster):
         self.control = AdaptedControl(self, self.system)
         self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
         self.snapshots: dict[str, ServerView] = {}  # each server after its last line `snapshot`
-        self.gives_up_after_violation = self.is_asyncio_in_suite = self._is_program_in_suite = False
+        self.gives_up_after_violation = self.is_asyncio_in_suite = self._spares_replays = False
         self.has_pauses = True  # of event loops
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
         self.has_founder = False  # a server has led from its start, and `depose_founder` has failed
@@ -111,16 +111,16 @@ class AdaptedCluster(RaftCluster):
         self._nodes = AdaptedNodes(self.system, states)
         return self._nodes
 
-    def spare_programs(self) -> None:
-        """Leave out the events that would only cost a Python program a replay of its server.
+    def spare_replays(self) -> None:
+        """Leave out the events that would only cost a replay of a Python server whose code waits.
 
         Its pending RPCs fail in one order. If it votes at any time, no time passes at the voters before an election:
         to find their last poll before a campaign, the adapter would fire one poll too many, and undo that.
-        Its states are merged only in a long run. Other systems keep all of this, since their baselines depend on it.
+        Its states are merged only in a long run, since a snapshot takes longer than a step.
         """
         system = self.system.system
-        if isinstance(system, ObjectSystem) and system.runner.driver.new_process is not None:
-            self._nodes.fails_any_call, self._is_program_in_suite = False, True
+        if isinstance(system, ObjectSystem) and system.runner.has_waiting_code:
+            self._nodes.fails_any_call, self._spares_replays = False, True
             self.control.expires_voters = not self.system.shows(votes_at_once)
 
     def depose_founder(self) -> None:
@@ -140,7 +140,7 @@ class AdaptedCluster(RaftCluster):
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
         self._nodes.may_pause = self._may_pause
-        self._nodes.merges = not self._is_program_in_suite or self.step_count >= STEPS_WITHOUT_MERGING
+        self._nodes.merges = not self._spares_replays or self.step_count >= STEPS_WITHOUT_MERGING
         return super().outcomes(name, event)
 
     def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:

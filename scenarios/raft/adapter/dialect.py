@@ -215,7 +215,7 @@ class AdaptedRaft(RaftDialect):
             # Each pause replays its server, which would be most of a search's time. Its random runs have pauses.
             is_searched = CONFORMANCE_TAG in self.header.tags and "late_requests" not in self.needs
             cluster.has_pauses = not (is_searched and LOOP_TURN in self.kinds)
-            cluster.spare_programs()
+            cluster.spare_replays()
             cluster.control.unanswered = UnansweredRequests()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
         cluster.control.watch_connects(ends_them=is_portable)
