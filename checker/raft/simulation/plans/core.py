@@ -26,7 +26,8 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "matchIndex": """
         commit/old_acknowledgement_covers_no_new_entry calls/failed_call_is_no_acknowledgement
         calls/late_response_answers_no_later_call messages/duplicated_acknowledgement
-        messages/slow_acknowledgement_of_an_earlier_term commit/second_leadership_starts_afresh""",
+        messages/slow_acknowledgement_of_an_earlier_term commit/second_leadership_starts_afresh
+        messages/slow_acknowledgement_is_overtaken_by_votes""",
     "commits by a majority": "commit/commit_stops_at_the_majority commit/two_servers_need_both_logs",
     "commits in the current term": "commit/figure_8_under_each_setting",
     "the election restriction": """
