@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import Final
 
 IGNORED_GAP: Final = (
-    "a task, a callback, a job or a handler raised an exception, which was ignored (--ignore no_handler_error)"
+    "a thread, task, callback, job or handler raised an exception, which was ignored (--ignore no_handler_error)"
 )
 LOGGED_HINT: Final = (
     "a real process would survive this exception; to look for other bugs: --ignore no_handler_error; "

@@ -27,10 +27,12 @@ from typing import Any, Final, NoReturn, cast
 
 from attrs import evolve
 
-from checker.errors import USER_ERRORS, CheckerError
+from checker.errors import USER_ERRORS, CheckerError, is_refusal
 from checker.model.caveats import Remedy, untried
+from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.model.faults.write_faults import MESSAGES_ARRIVE, faulty_write
 from checker.model.network import PEERS_HEAR_NOTHING, SIGTERM, STREAMS_END, is_acceptance, segment_kind
+from checker.model.support.own_code import package_of
 from checker.model.system import FinalSend, Send
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import StepAborted
@@ -183,6 +185,19 @@ def survives(node: Node, error: BaseException) -> bool:
         return False
     node.mark(survival_mark(error))
     return True
+
+
+def is_tolerated(node: Node, error: BaseException) -> bool:
+    """Do `survives`, and also accept what the user expects or ignores. Otherwise the report names these two ways."""
+    if not isinstance(error, Exception) or is_refusal(error) or package_of(type(error).__module__) == "checker":
+        return False
+    if survives(node, error) or is_expected_error(node, error):
+        return True
+    if LOGGED_ERRORS.are_ignored:
+        node.gaps.add(IGNORED_GAP)
+    else:
+        mark_as_logged(error)
+    return LOGGED_ERRORS.are_ignored
 
 
 def final_sends(node: Node, image: CrashImage, *, has_on_disconnect: bool) -> list[Send]:

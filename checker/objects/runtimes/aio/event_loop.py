@@ -21,12 +21,10 @@ from functools import partial
 from types import AsyncGeneratorType, MethodType
 from typing import Any, Final, NoReturn
 
-from checker.errors import is_refusal
 from checker.model.caveats import untried
-from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.model.exclusive import without_logs
 from checker.model.preemption import HELD_TASK, HELD_TIMER, HELD_TURN
-from checker.model.support.own_code import package_of, top_level
+from checker.model.support.own_code import top_level
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.ground.libraries import is_service_module
@@ -47,7 +45,7 @@ from checker.objects.runtimes.aio.turns import (
     task_of,
 )
 from checker.objects.world.guard import GUARD, StepInterrupted
-from checker.objects.world.lifecycle import is_clean_exit, is_expected_error, is_injected, survives
+from checker.objects.world.lifecycle import is_clean_exit, is_injected, is_tolerated
 from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
@@ -680,15 +678,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def report(self, error: BaseException, *, is_main: bool) -> None:
         """End the step with *error*, unless the process survives it, or the user ignores what asyncio only logs."""
-        is_ours = is_refusal(error) or package_of(type(error).__module__) == "checker"
-        if isinstance(error, Exception) and not is_ours and not (is_main and is_injected(self.node, error)):
-            if survives(self.node, error) or is_expected_error(self.node, error):
-                return
-            if LOGGED_ERRORS.are_ignored:
-                self.node.gaps.add(IGNORED_GAP)
-                return
-            mark_as_logged(error)
-        self._errors.append(error)
+        if (is_main and is_injected(self.node, error)) or not is_tolerated(self.node, error):
+            self._errors.append(error)
 
     def set_exception_handler(self, handler: Any) -> None:
         """Let *handler* decide about exceptions that nobody handles."""

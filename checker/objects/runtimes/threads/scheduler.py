@@ -37,7 +37,7 @@ from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.runtimes.threads.windows import WindowSurvey
 from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
-from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, survives
+from checker.objects.world.lifecycle import is_clean_exit, is_tolerated, run_exit_hooks
 from checker.objects.world.node import Node
 from checker.objects.world.signals import BESIDE_HANDLER_GAP
 
@@ -347,7 +347,7 @@ class Scheduler:
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
             self._remove(thread)
-            if thread.error is not None and thread.thread is not None and survives(self.node, thread.error):
+            if thread.error is not None and thread.thread is not None and is_tolerated(self.node, thread.error):
                 thread.error = None
         if GUARD.interruption is not None or thread.error is not None:
             GUARD.overdue_advice = _SPIN_ADVICE if self.is_threaded else ""
