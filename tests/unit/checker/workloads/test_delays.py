@@ -247,10 +247,12 @@ def test_a_lease_needs_the_bound_and_its_twin_fails_within_it(make, prop, bound_
 
 
 @pytest.mark.parametrize("kind", [leases.Polled, leases.Stamped])
-def test_a_polled_lease_that_is_a_little_too_long_fails(kind) -> None:
+@pytest.mark.parametrize("seed", range(3))
+def test_a_polled_lease_that_is_a_little_too_long_fails(kind, seed) -> None:
     system = leases.in_python(kind, 8.05, max_delay_s=2)  # Both hold it for at most 50 ms.
+    strategy = Unbounded(seed=seed, runs=400, workers=1, shrink_time_s=0.1)
 
-    report = check(system, properties=[one_holder], strategy=Unbounded(seed=1, runs=400, workers=1, shrink_time_s=0.1))
+    report = check(system, properties=[one_holder], strategy=strategy)
 
     assert [one.property for one in report.violations] == ["one_holder"]
 
