@@ -23,6 +23,7 @@ class Timeout(NamedTuple):
     left_ms: int
     kind: str
     choice: str = ""
+    is_of_socket: bool = False  # so `fail_call` ends the same wait, and advances the clock to its end
 
 
 def is_environment(kind: str) -> bool:

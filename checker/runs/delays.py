@@ -27,6 +27,7 @@ from typing import Any, Final, NamedTuple, Protocol
 from checker.errors import CannotCheckError
 from checker.model.abilities import abilities_of
 from checker.model.environment import Timeout, elapse_kind, elapsed_ms
+from checker.model.faults.searched_events import FAIL_OTHER_CALL
 from checker.model.faults.write_faults import FINISH_WRITE
 from checker.model.preemption import LOOP_TURN
 from checker.runs.checks import Checks
@@ -109,10 +110,12 @@ class DelayBound:
 
     # What is due
 
-    def _timer(self, node: int, kind: str) -> Timeout | None:
+    def _timers(self, node: int) -> Iterable[Timeout]:
         run = self._run
-        timers = run.rules.timeouts(run.states[node]) if node in run.rules.nodes else ()
-        return next((timer for timer in timers if timer.kind == kind), None)
+        return run.rules.timeouts(run.states[node]) if node in run.rules.nodes else ()
+
+    def _timer(self, node: int, kind: str) -> Timeout | None:
+        return next((timer for timer in self._timers(node) if timer.kind == kind), None)
 
     def wait_ms(self, node: int, kind: str) -> int:
         """Return the time that must pass for the event *kind* at *node*. One `elapse` at each node counts once."""
@@ -192,6 +195,8 @@ class DelayBound:
     def fire(self, node: int, kind: str, like: Move | None) -> bool:
         """Do `Run.fire`, once the time for the event *kind* has come."""
         run, wait_ms, count = self._run, self.wait_ms(node, kind), len(self._run.moves)
+        if kind == FAIL_OTHER_CALL.kind and any(one.is_of_socket for one in self._timers(node)):
+            return False  # The socket would time out early.
         is_replay = like is not None and like.event is not None
         if not self.wait(wait_ms, is_replay=is_replay):
             return False

@@ -24,8 +24,9 @@ def timeouts_of(node: Node, own_events: Collection[str], *, in_order: bool) -> t
         found += [Timeout(_whole_ms(float(deadline) - now), TIMER, choice) for deadline in deadlines]
     if DEADLINE not in own_events and sockets is not None and "calls" in vars(sockets):
         calls = sockets.calls.with_deadline()
-        texts = _choices_of(*(name for name, _ in calls))
-        found += [Timeout(_whole_ms(left_s), DEADLINE, text) for (_, left_s), text in zip(calls, texts, strict=True)]
+        texts = _choices_of(*(name for name, *_ in calls))
+        for (_, left_s, is_of_socket), text in zip(calls, texts, strict=True):
+            found.append(Timeout(_whole_ms(left_s), DEADLINE, text, is_of_socket))
     return tuple(sorted(found, key=lambda timeout: timeout.left_ms))
 
 

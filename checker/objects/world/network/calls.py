@@ -378,10 +378,10 @@ class Calls:
         }
         return {kind: partial(self._fail_one, calls) for kind, calls in options.items() if calls}
 
-    def with_deadline(self) -> list[tuple[str, float]]:
-        """Return the names of the options of the event `deadline`, each with the seconds that its call has left."""
+    def with_deadline(self) -> list[tuple[str, float, bool]]:
+        """Return the options of the event `deadline`: the name, the seconds that are left, and if a socket waits."""
         calls: list[CallEnd | SocketWait] = [*self._open.values(), *(wait for wait in self.waits if not wait.is_over())]
-        return [(call.name, call.deadline.left_s) for call in calls if call.deadline is not None]
+        return [(one.name, one.deadline.left_s, type(one) is SocketWait) for one in calls if one.deadline is not None]
 
     def _fail_one(self, calls: list[CallEnd | SocketWait]) -> None:
         self.node.choices.pick([Unfinished(call.name, call.fail) for call in calls]).finish()

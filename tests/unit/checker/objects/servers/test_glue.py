@@ -4,10 +4,11 @@ import subprocess
 import sys
 
 import pytest
+import redis
 
-from checker import ObjectSystem, Unbounded, UsageError, check
+from checker import ObjectSystem, Redis, Unbounded, UsageError, check
 from checker.model.support.own_code import ROOT
-from checker.workloads import Service, Workload
+from checker.workloads import Service, UniqueIds, Workload
 
 from .applications import Stock
 
@@ -47,6 +48,23 @@ def test_a_plain_workload_accepts_every_result():
     report = check(service, strategy=Unbounded(runs=5, workers=1))
 
     assert report.verdict == "pass" and "linearizable" not in report.properties
+
+
+def test_a_socket_does_not_time_out_early_within_a_bound_on_delays():
+    def start(client, request):
+        request.ok(client.incr("n"))
+
+    nodes = ObjectSystem(
+        ["a"],
+        lambda *_: redis.Redis(socket_timeout=5, socket_connect_timeout=5),
+        servers={"db": Redis()},
+        max_delay_s=0.2,
+        without=["disconnects", "unreachable_hosts"],
+    )
+
+    report = check(Service(nodes, UniqueIds(), start=start, faults_at=[]), strategy=Unbounded(runs=30, workers=1))
+
+    assert report.verdict == "pass"
 
 
 def test_a_subclass_of_workload_must_judge_the_results():
