@@ -194,7 +194,7 @@ class SavedNodes(LiveNodes):
         slot = (actor, id(state)) if self._keeps_all else actor
         if slot not in self._known or self._known[slot][0] is not state:
             self._known[slot] = state, {}
-        known, key = self._known[slot][1], (ExactMessage(event), may_hold, only_choice())
+        known, key = self._known[slot][1], (ExactMessage(event), may_hold, only_choice(), OUTCOME_LIMIT.named.get())
         if key in known:
             return known[key]
         self.computed += 1

@@ -15,7 +15,7 @@ from attrs import evolve
 from checker.model.abilities import abilities_of
 from checker.model.faults.write_faults import CRASHED_IN_WRITE
 from checker.model.forward import FORWARD
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import OUTCOME_LIMIT, PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 from checker.objects.ground.choices import LEFT_OUT_GAP
@@ -136,6 +136,7 @@ def fire_timers(
     The first *event* decides how the attempts end:
 
     * After a plain event, the shortest attempts that pass are returned. If none passes, the misses are.
+      A replay gets the attempt that it names, even if that is longer.
     * After a `TimedEvent`, each attempt goes on until the time of that event has passed.
     * After a `PreemptibleTimer`, each attempt goes on until it passes, or holds a thread. No other event holds one,
       because that thread would wait for `loop_turn`, and for no timer.
@@ -156,6 +157,7 @@ def fire_timers(
                     last_change = one.length + 1
                 later = sorted([_extended(one, step, happens) for step in steps], key=lambda new: new.is_open)
                 attempts += later if later or wants_shortest else [one._replace(is_open=False)]
+            attempts = _named_if_longer(attempts) if wants_shortest else attempts
             if wants_shortest and not (attempts and all(one.is_open for one in attempts)):
                 return _limited([one for one in attempts if not one.is_open], system) or earlier
             length = max(one.length for one in attempts)
@@ -168,6 +170,27 @@ def fire_timers(
                 following = event if attempts[1:] else TimerRow(event.kind, most=min(left, MOST_IN_A_ROW))
                 attempts = [one._replace(event=following) for one in attempts]
     return attempts
+
+
+def _named_if_longer(attempts: list[Attempt]) -> list[Attempt]:
+    """Return only the open attempt that a replay names, if others have passed. Else return all *attempts*.
+
+    A live node takes one outcome, and never learns that another one would have passed sooner.
+    """
+    named = OUTCOME_LIMIT.named.get()
+    if not named or all(one.is_open for one in attempts):
+        return attempts
+
+    def fit(one: Attempt) -> tuple[bool, int, bool]:
+        """The name may begin with the choices of earlier steps of the same event."""
+        return bool(one.whole.choice) and named.startswith(one.whole.choice), len(one.whole.choice), not one.is_open
+
+    fitting = [one for one in attempts if not one.whole.choice or f", {one.whole.choice}, " in f", {named}, "]
+    best = max(fitting, key=fit, default=None)
+    if best is None or not best.is_open:
+        return attempts
+    OUTCOME_LIMIT.cuts += 1
+    return [best]
 
 
 def _limited(attempts: list[Attempt], system: System) -> list[Attempt]:

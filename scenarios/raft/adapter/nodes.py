@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 
 from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD, only_choice
-from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, NAMED_CALL, PREEMPTION
+from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, NAMED_CALL, OUTCOME_LIMIT, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import ActorId, Event, Local, State
 from checker.objects.world.output import OUTPUT
@@ -47,7 +47,8 @@ class AdaptedNodes(SavedNodes):
         return tuple(one for one in found if one.step.choice == name)
 
     def _key(self, actor: ActorId, state: State, event: Event) -> Hashable:
-        return actor, state, event, self.may_pause, self.fails_any_call, NAMED_CALL.get(), only_choice()
+        names = NAMED_CALL.get(), only_choice(), OUTCOME_LIMIT.named.get()
+        return actor, state, event, self.may_pause, self.fails_any_call, names
 
     def outcomes(self, actor: ActorId, state: State, event: Event, *, may_hold: bool) -> Outcomes:
         if may_hold or self._shared is None:
