@@ -1,7 +1,8 @@
-"""Compares the commands in the logs of an adapted Raft."""
+"""Compares the commands in the logs of an adapted Raft, and reads their numbers."""
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from checker.model.describing.pickled import show_decoded
@@ -34,6 +35,28 @@ def equal_after_json(command: Any) -> Any:
     if type(command) is FrozenDict:
         return FrozenDict({name: equal_after_json(value) for name, value in command.items()})
     return command
+
+
+def number_pattern(first: object, second: object) -> str:
+    """Return a regular expression that finds the number in a command, given the commands 0 and 1.
+
+    Return "" unless their texts differ in nothing but that number.
+    """
+    zero, one = (re.split(r"(\d+)", show_decoded(command)) for command in (first, second))
+    pairs = [*zip(zero, one, strict=False)]
+    if len(zero) != len(one) or {pair for pair in pairs if pair[0] != pair[1]} != {("0", "1")}:
+        return ""
+    parts = [re.escape(part) if part == other else "(?P=number)" for part, other in pairs]
+    parts[parts.index("(?P=number)")] = r"(?P<number>\d+)"
+    return "".join(parts)
+
+
+def numbers_in(command: object, pattern: str) -> tuple[int, ...] | None:
+    """Return the number that *pattern* finds in *command*, none for a no-op, or None for an entry of another form."""
+    text = show_decoded(command)
+    if found := re.fullmatch(pattern, text):
+        return (int(found["number"]),)
+    return None if re.search(r"\d", text) else ()
 
 
 def describe_difference(first: Log, second: Log, first_place: str, second_place: str) -> str:

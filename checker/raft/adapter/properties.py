@@ -6,7 +6,7 @@ module observes votes in messages, and the voters of each commit in the views.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import partial
 from itertools import chain, pairwise
 from typing import Any, Final, NamedTuple, cast
@@ -19,6 +19,7 @@ from checker.model.properties import Invariant, Monitor, MonitorMove, Property, 
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
 from checker.raft import properties as shared
+from checker.raft.adapter.commands import numbers_in
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation
@@ -254,8 +255,16 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 _UNKNOWN_TERM: Final = -1
 """The term of a command whose write met a fault, or that the leader did not append. Its index is a lower bound."""
 _QUEUED: Final = -2
-"""The same for a command that was left in a queue. Entries do not show the numbers of commands, so nobody knows which
-entry it gets. That holds for all later commands too, because the entry that follows one may be the queued command's."""
+"""The same for a command that was left in a queue. Nobody knows yet which entry it gets. That holds for all later
+commands too, because the entry that follows one may be the queued command's."""
+
+
+class _Sought(NamedTuple):
+    """A command whose entry was not known at its call, and the committed `indexes` up to `end` that show its number."""
+
+    number: int
+    end: int
+    indexes: tuple[int, ...] = ()
 
 
 @frozen
@@ -266,6 +275,7 @@ class _Seen:
     queueing: the servers that have not appended a command. They may have refused it, or still have it in a queue.
     doubtful: each later command of such a server, that server, and the highest `_late_index` so far. The entry that
         has followed the command may be that of the queued one.
+    sought: the commands without a certain entry, as long as each entry that was committed after their call is readable.
     """
 
     commands: tuple[tuple[int, int, int], ...] = ()
@@ -274,25 +284,29 @@ class _Seen:
     committed: frozenset[int] = frozenset()
     queueing: frozenset[ActorId] = frozenset()
     doubtful: tuple[tuple[int, ActorId, int], ...] = ()
+    sought: tuple[_Sought, ...] = ()
 
 
 _CALLS: Final = ("command", "read", PARTIAL_COMMAND, MISDIRECTED_COMMAND)
 
 
-def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
+def _client_news(
+    has_reads: bool, has_replies: bool, actor: ActorId, before: State, event: Event, step: Step
+) -> tuple[Any, ...] | None:
     call = event if isinstance(event, Local) and event.kind in _CALLS else None
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     then, view = server_of(before).view, server_of(step.state).view
-    commits = has_reads and view.role == LEADER and view.commit > then.commit
-    if not (call or answers or commits):
+    has_led = LEADER in (view.role, then.role)
+    commits = view.commit > then.commit and ((has_reads and view.role == LEADER) or (has_replies and has_led))
+    hides_commits = has_replies and has_led and CRASHED_IN_WRITE in step.marks
+    if not (call or answers or commits or hides_commits):
         return None
     place = view.log_end if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
     if EVENT_IGNORED in step.marks or (holds_thread(step.choice) and view.log == then.log):
         place = view.commit + 1, _UNKNOWN_TERM
     if call is not None and call.kind == PARTIAL_COMMAND and view.log == then.log:
         place = view.commit + 1, _QUEUED
-    has_led = LEADER in (view.role, then.role)
-    return actor, call, answers, view.log, view.commit, has_reads, place, has_led
+    return actor, call, answers, view.log, view.commit, has_reads, place, has_led, then.commit, hides_commits
 
 
 def _after_call(seen: _Seen, actor: ActorId, call: Local, place: tuple[int, int]) -> _Seen:
@@ -321,9 +335,48 @@ def _late_index(seen: _Seen, server: ActorId, term: int, log: Log, commit: int) 
     return log.base_index if log.base_term > term else 0
 
 
-def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit, has_reads, place, has_led = news
+def _without_entry(seen: _Seen, call: Local) -> int | None:
+    """Return the number of the command that *call* has just given, unless its entry is certain."""
+    if call.kind == MISDIRECTED_COMMAND:
+        return FIRST_MISDIRECTED + call.number
+    if call.kind != "read" and (seen.commands[-1][2] < 0 or any(one[0] == call.number for one in seen.doubtful)):
+        return call.number
+    return None
+
+
+def _seek_entries(seen: _Seen, pattern: str, log: Log, commit: int) -> Iterator[_Sought]:
+    """Yield the sought commands after *log* is read up to *commit*. An unreadable entry may be that of any of them."""
+    given = {one[0] for one in (*seen.commands, *seen.sought)}
+    start = min(one.end for one in seen.sought)
+    shown = {at: numbers_in(log.at(at).command, pattern) if at in log else None for at in range(start + 1, commit + 1)}
+    unreadable = max((at for at, numbers in shown.items() if numbers is None or not given >= {*numbers}), default=0)
+    for number, end, indexes in seen.sought:
+        if unreadable <= end:
+            new = (at for at, numbers in shown.items() if at > end and numbers == (number,))
+            yield _Sought(number, max(end, commit), (*indexes, *new))
+
+
+def _follow_clients(find_pattern: Callable[[], str] | None, seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
+    actor, call, answers, log, commit, has_reads, place, has_led, earlier_commit, hides_commits = news
     seen = seen if call is None else _after_call(seen, actor, call, place)
+    if find_pattern is not None:
+        if call is not None and (number := _without_entry(seen, call)) is not None and find_pattern():
+            seen = evolve(seen, sought=(*seen.sought, _Sought(number, earlier_commit)))
+        if seen.sought:
+            seen = evolve(seen, sought=() if hides_commits else (*_seek_entries(seen, find_pattern(), log, commit),))
+    return _judge_answers(seen, actor, answers, log, commit, has_reads=has_reads, has_led=has_led)
+
+
+def _judge_answers(
+    seen: _Seen,
+    actor: ActorId,
+    answers: tuple[Confirmation, ...],
+    log: Log,
+    commit: int,
+    *,
+    has_reads: bool,
+    has_led: bool,
+) -> MonitorMove:
     places = {number: (index, term) for number, index, term in seen.commands}
     origins = {(server, places[one][1]) for one, server, _ in seen.doubtful}
     late = {origin: _late_index(seen, *origin, log, commit) for origin in origins}
@@ -346,14 +399,20 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         is_passed_on = is_read and not has_led
         lates = (at if is_passed_on else late[server, term] for one, server, at in seen.doubtful if one == number)
         late_index = next(lates, 0)
-        if late_index and (not is_read or late_index >= reads.get(answer.number, 0)):
+        if (indexes := next((one.indexes for one in seen.sought if one.number == number), None)) is not None:
+            is_committed = bool(indexes)
+            recent = (at for at in indexes if not is_read or at >= reads.get(answer.number, 0))
+            index = next(recent, max(indexes, default=0))  # a command that was sent twice can have two entries
+        elif late_index and (not is_read or late_index >= reads.get(answer.number, 0)):
             seen = evolve(seen, newest=max(seen.newest, index)) if log.has(index, term) else seen
             continue
-        if is_forwarded or (term < 0 and (is_read or index <= commit)):
+        elif is_forwarded or (term < 0 and (is_read or index <= commit)):
             continue
+        else:
+            is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))
+            is_committed |= is_read and number in seen.committed
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"
-        is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))
-        if number is not None and not is_committed and not (is_read and number in seen.committed):
+        if number is not None and not is_committed:
             return MonitorMove(seen, f"{told} command {number}, which it has not committed")
         if is_read and index < reads.get(answer.number, 0):
             value = "nothing" if number is None else f"command {number} at index {index}"
@@ -578,10 +637,15 @@ NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
 """A property or rule cannot fail unless the Raft has, of each key, one of the words. The values say so to users."""
 
 
-def safety_properties(reader: Reader, features: Collection[str] = ()) -> tuple[Property, ...]:
-    """Return the properties that every Raft must have, and those of its *features*. *reader* reads its messages."""
-    observe = partial(_client_news, "reads" in features)
-    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), observe, _follow_clients),)
+def safety_properties(
+    reader: Reader, features: Collection[str], find_pattern: Callable[[], str] | None
+) -> tuple[Property, ...]:
+    """Return the properties that every Raft must have, and those of its *features*. *reader* reads its messages.
+
+    *find_pattern* returns the `number_pattern` of its commands. It is None if the adapter confirms commands by itself.
+    """
+    observe = partial(_client_news, "reads" in features, find_pattern is not None)
+    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), observe, partial(_follow_clients, find_pattern)),)
     if "sessions" in features:
         linearizable = Monitor("linearizable", _SeenCommands(), _session_news, _follow_sessions)
         clients = StepRule("applied_once", _applied_once), linearizable

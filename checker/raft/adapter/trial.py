@@ -34,7 +34,7 @@ from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
-from checker.raft.adapter.commands import describe_difference
+from checker.raft.adapter.commands import describe_difference, number_pattern
 from checker.raft.adapter.errors import AdapterError, ImpossibleValueError
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader, without_snapshots
 from checker.raft.adapter.live import timer_names
@@ -80,6 +80,7 @@ class TrialResult:
     doubts: what has gone wrong with a feature, by its name. The adapter or the Raft may be the cause.
     is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
     election_ticks: the events `elapse` before the first campaign, if only the clock has driven the run.
+    command_pattern: the `number_pattern` of the commands in the log.
     """
 
     worked: frozenset[str]
@@ -95,6 +96,7 @@ class TrialResult:
     error: AdapterError | None
     working_timers: frozenset[tuple[str, str]] = frozenset()
     election_ticks: int = 0
+    command_pattern: str = ""
 
 
 def run_trial(
@@ -168,6 +170,7 @@ class Trial(FaultFreeRun):
         self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
         self.greetings: frozenset[str] = frozenset()
         self.has_lease = self.forgets = False
+        self.command_pattern = ""
         self.reads_messages = len(self.names) > 1
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
@@ -203,6 +206,7 @@ class Trial(FaultFreeRun):
             is_whole=is_whole,
             error=error,
             working_timers=frozenset(self.working_timers),
+            command_pattern=self.command_pattern,
         )
 
     def checks(self) -> Iterator[tuple[str, Callable[[], None]]]:
@@ -447,6 +451,7 @@ class Trial(FaultFreeRun):
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
             f"command into `log`",
         )
+        self.command_pattern = number_pattern(*commands) if len(commands) == 2 else ""
         executed = self.first.executed
         self.expect(
             executed == (0, 1) or (executed is None and "sessions" not in self.features),

@@ -274,3 +274,62 @@ def test_a_command_whose_thread_is_preempted_gets_a_later_entry():
     take(run, (0, "loop_turn"))
 
     assert [output.number for output in run.outputs] == [0]
+
+
+class ConfirmsDroppedCommands(GroupCommit):
+    """A busy leader drops a command, and confirms it together with the next one."""
+
+    dropped = ()
+
+    def propose(self, command):
+        if self.commit == len(self.log):
+            super().propose(command)
+        else:
+            self.dropped += (command,)
+
+    def answer(self):
+        for command in self.dropped if self.commit > 1 else ():
+            self.node.reply({"command": command})
+        super().answer()
+
+
+def test_the_entry_of_a_later_command_does_not_excuse_the_confirmation_of_a_dropped_one():
+    raft = adapt(ConfirmsDroppedCommands)
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, (0, "timeout"))
+    assert [run.fire(0, "command"), run.fire(0, "command")] == [True, False]
+    run.settle(100)
+
+    with pytest.raises(Found, match="linearizable"):
+        take(run, (0, "command"))
+
+
+class ConfirmsAsFollower(GroupCommit):
+    def on_deposed(self):
+        pass
+
+    def on_append(self, *arguments, **fields):
+        if self.role == "follower" and self.queue:
+            self.node.reply({"command": self.queue.pop()})
+        super().on_append(*arguments, **fields)
+
+
+@pytest.mark.parametrize("events", [[(0, "timeout"), (0, "partial command")], [(0, "misdirected command")]])
+def test_a_follower_must_not_confirm_a_command_that_it_has_only_queued(events):
+    raft = adapt(ConfirmsAsFollower)
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, *events)
+
+    with pytest.raises(Found, match="linearizable"):
+        take(run, (1, "timeout"), (1, "heartbeat"))
+
+
+def test_a_read_must_not_miss_a_confirmed_command_that_was_queued():
+    raft = adapt(AppendsOneAtATime, "reads")
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, (0, "timeout"), (0, "partial command"), (0, "heartbeat"))
+    run.set_cut([(0, 1), (0, 2), (1, 0), (2, 0)])
+    take(run, (1, "timeout"), (1, "command"))
+
+    with pytest.raises(Found, match="linearizable"):
+        take(run, (0, "read"))
