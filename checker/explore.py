@@ -43,7 +43,7 @@ from checker.model.properties import (
     properties_for,
 )
 from checker.model.sample import Sample
-from checker.model.state_space import NETWORKS, Channel, EventFilter, GlobalState, StateSpace, validate_system
+from checker.model.state_space import Channel, EventFilter, GlobalState, StateSpace, default_network, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import (
     ActorId,
@@ -120,8 +120,8 @@ def check(
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
     ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say how
     often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict the
-    state space. A `Service` or `RaftAdapter` adds its properties, and without *initial* brings its network. A state in
-    which *goal* holds ends the search. A pass needs a state for each *sometimes* predicate. The search stops at states
+    state space. A `Service` or `RaftAdapter` adds its properties, and brings its network. A state in which *goal* holds
+    ends the search. A pass needs a state for each *sometimes* predicate. The search stops at states
     in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a
     level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings
     never end the search, and the report has them as `known` and not as `violations`.
@@ -135,7 +135,7 @@ def check(
     `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
     _validate_limits(limits)
-    network = _default_network(system, initial) if network is None else network
+    network = default_network(system) if network is None else network
     known = _known_findings(known_failures, system)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(() if properties is None else properties, fairness, predicates)
@@ -209,12 +209,6 @@ def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> R
         raise UsageError('nothing may happen: allow something, as in bounds=Bounds({"timeouts": 2})')
     warn_in_tests(report)
     return report
-
-
-def _default_network(system: System, initial: GlobalState | None) -> str:
-    """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`."""
-    own = abilities_of(system).network
-    return own if initial is None and isinstance(own, str) and own in NETWORKS else "unordered"
 
 
 def _with_own_properties(

@@ -49,6 +49,17 @@ def test_an_initial_state_keeps_the_properties_of_an_adapter(properties):
     report = check(raft, properties=properties, bounds=BOUNDS, initial=make_state(raft))
 
     assert "monotonic_term" in [found.property for found in report.violations]
+    assert "network fifo" in report.fault_model
+
+
+def test_an_initial_state_keeps_the_order_of_a_fifo_network():
+    system = ObjectSystem(["a", "b"], lambda name, node: [], lambda got, sender, number: got.append(number))
+    service = Service(system, network="fifo")
+    start = make_state(service, in_flight=[("a", "b", 1), ("a", "b", 2)])
+
+    report = check(service, properties=[lambda nodes: nodes["b"][:1] != [2]], bounds=Bounds(), initial=start)
+
+    assert (report.violations, report.states) == ((), 3)
 
 
 def test_an_adapter_without_bounds_gets_a_random_simulation():
