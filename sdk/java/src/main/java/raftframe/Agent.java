@@ -75,6 +75,7 @@ public final class Agent implements ClassFileTransformer {
 
     private static final int LOCKING_FLAGS = Opcodes.ACC_SYNCHRONIZED | Opcodes.ACC_STATIC | Opcodes.ACC_NATIVE;
     private static final String STAND_INS = Type.getInternalName(StandIns.class);
+    private static final String FUTURE = "java/util/concurrent/CompletableFuture";
 
     /** Maps OWNER.NAME(DESCRIPTOR of the JDK to the descriptor of its stand-in. */
     private final Map<String, String> standIns = new HashMap<>();
@@ -113,12 +114,22 @@ public final class Agent implements ClassFileTransformer {
         }
     }
 
+    private static String replacementOf(String type) {
+        return FUTURE.equals(type) ? Type.getInternalName(PlainFuture.class) : type;
+    }
+
     private byte[] rewrite(byte[] code) {
         var reader = new ClassReader(code);
         var writer = new ClassWriter(reader, 0);
         boolean hasFrames = reader.readUnsignedShort(6) >= Opcodes.V1_6; // That is the version of the class file.
         reader.accept(
                 new ClassVisitor(Opcodes.ASM9, writer) {
+                    @Override
+                    public void visit(
+                            int version, int access, String name, String signature, String base, String[] interfaces) {
+                        super.visit(version, access, name, signature, replacementOf(base), interfaces);
+                    }
+
                     @Override
                     public MethodVisitor visitMethod(
                             int access, String name, String descriptor, String signature, String[] exceptions) {
@@ -148,8 +159,15 @@ public final class Agent implements ClassFileTransformer {
                 super.visitMethodInsn(opcode, owner, name, "(J)V", false);
             } else {
                 refuseIfReal(method);
-                super.visitMethodInsn(opcode, owner, name, descriptor, isInterface);
+                boolean hasReceiver = opcode != Opcodes.INVOKESTATIC && !name.equals("<init>");
+                super.visitMethodInsn(
+                        opcode, hasReceiver ? owner : replacementOf(owner), name, descriptor, isInterface);
             }
+        }
+
+        @Override
+        public void visitTypeInsn(int opcode, String type) {
+            super.visitTypeInsn(opcode, opcode == Opcodes.NEW ? replacementOf(type) : type);
         }
 
         /** Treats a method reference, such as {@code System::nanoTime}, like a call. */
@@ -163,6 +181,12 @@ public final class Agent implements ClassFileTransformer {
                     String standIn = standIns.get(method);
                     if (standIn == null) {
                         refuseIfReal(method);
+                        int tag = target.getTag();
+                        if (tag == Opcodes.H_NEWINVOKESPECIAL || tag == Opcodes.H_INVOKESTATIC) {
+                            String owner = replacementOf(target.getOwner());
+                            changed[place] =
+                                    new Handle(tag, owner, target.getName(), target.getDesc(), target.isInterface());
+                        }
                         continue;
                     }
                     changed[place] = new Handle(Opcodes.H_INVOKESTATIC, STAND_INS, target.getName(), standIn, false);

@@ -34,7 +34,8 @@ class SimulatedFuture<T> extends CompletableFuture<T> {
             if (!(cause instanceof CallException
                     || cause instanceof TimeoutException
                     || cause instanceof CancellationException
-                    || cause instanceof InterruptedException)) {
+                    || cause instanceof InterruptedException
+                    || PlainFuture.isRejection(cause))) {
                 scheduler.fail(cause);
             }
         }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static raftframe.Run.outputs;
 
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -42,9 +43,30 @@ class AgentTest {
         assertEquals("timeout 2000-01-01T00:02:00Z", outputs(answer("waits", 0)));
     }
 
+    @ParameterizedTest
+    @CsvSource({"swallows", "callback", "lateCallback", "referredCallback"})
+    void anExceptionThatAFutureSwallowsIsReported(String habit) throws Exception {
+        assertTrue(answer(habit, 0).path("error").asString().contains("NumberFormatException"));
+    }
+
+    /** Stands for the future of a library. */
+    public static final class OwnFuture extends CompletableFuture<String> {}
+
     @Test
-    void anExceptionOfRunAsyncIsReported() throws Exception {
-        assertTrue(answer("swallows", 0).path("error").asString().contains("NumberFormatException"));
+    void soIsOneThatASubclassOfTheFutureSwallows() throws Exception {
+        var own = (CompletableFuture<?>)
+                Run.guarded(OwnFuture.class).getConstructor().newInstance();
+        own.complete(null);
+
+        try (var run = new Run()) {
+            JsonNode answer = run.step(host -> own.thenRun(() -> Integer.parseInt("bug")));
+            assertTrue(answer.path("error").asString().contains("NumberFormatException"));
+        }
+    }
+
+    @Test
+    void aPlainFutureMayFailOnPurpose() throws Exception {
+        assertEquals("", outputs(answer("rejects", 0)));
     }
 
     @Test

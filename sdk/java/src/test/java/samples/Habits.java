@@ -16,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import raftframe.Host;
 
 /** Uses the JDK as ordinary code does. Each method is one event of {@link AgentTest}. */
@@ -55,6 +56,31 @@ public final class Habits {
 
     public static void swallows(Host host) {
         CompletableFuture.allOf(CompletableFuture.runAsync(() -> Integer.parseInt("bug"), host.newExecutor(1)));
+    }
+
+    public static void callback(Host host) {
+        var plain = new CompletableFuture<String>();
+        plain.thenApply(Integer::parseInt);
+        plain.complete("bug");
+    }
+
+    public static void lateCallback(Host host) {
+        CompletableFuture.completedFuture("bug").whenComplete((text, thrown) -> Integer.parseInt(text));
+    }
+
+    public static void referredCallback(Host host) {
+        Supplier<CompletableFuture<String>> make = CompletableFuture::new;
+        var plain = make.get();
+        plain.thenApply(Integer::parseInt);
+        plain.complete("bug");
+    }
+
+    public static void rejects(Host host) {
+        var other = new CompletableFuture<String>();
+        other.thenRun(() -> host.output("done"));
+        other.completeExceptionally(new IllegalStateException("not the leader"));
+        CompletableFuture.completedFuture("a").thenCompose(_ -> CompletableFuture.failedFuture(new Exception()));
+        CompletableFuture.completedFuture("bug").thenApply(Integer::parseInt).exceptionally(_ -> 0);
     }
 
     public static void inspects(Host host) {
