@@ -16,7 +16,7 @@ _OF_THE_PROCESS: Final = (
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
     *("used_ids", "stopping_s", "withheld", "swallowed", "may_redraw", "reverses_sets"),
-    *("signal_handlers", "was_signalled", "log_handlers", "short_write", "statement_names"),
+    *("signal_handlers", "was_signalled", "log_handlers", "short_write", "statement_names", "dropped_folders"),
 )
 
 
@@ -79,6 +79,7 @@ class NodeMemory:
     has_failed_write = False
     short_write: tuple[str, tuple[str, ...]] | None = None  # its path and its callers, until the next write there
     has_failed_sync = False  # whose data the disk has kept
+    dropped_folders: tuple[tuple[str, int], ...] = ()  # unchanged since their sync has failed, with its thread
     refuses_connect = False  # the next blocking `connect` without a timeout
 
     def __init__(self) -> None:

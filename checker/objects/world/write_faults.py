@@ -44,12 +44,9 @@ SYNC_GAP: Final = untried(
     Remedy.CODE,
 )
 MAP_SYNC_GAP: Final = untried(
-    "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
-    "the data: that is not modelled",
+    "a sync of a memory map failed, and Linux may have dropped its data; that was not tried, because the code may have "
+    "written the data again through a buffer such as a memoryview",
     Remedy.CODE,
-)
-FOLDER_SYNC_GAP: Final = untried(
-    "after a failed sync of a folder, a retry would store its changes, but Linux may have dropped them", Remedy.NONE
 )
 RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: the fault `faults_in_restarts` tries that"
@@ -136,24 +133,25 @@ def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int
     return disk.fail(errno.EIO, hint=INJECTED)
 
 
-def sync_point(file: disk.File | None, path: str) -> None:
-    """Raise OSError if the sync of *file*, or with None that of a folder, must fail.
+def sync_point(file: disk.File | None, path: str, *part: int) -> None:
+    """Raise OSError if the sync of *file*, or with None that of a folder, must fail. *part* is its start and its end.
 
-    A write into a map that changes no byte cannot be seen. A mapped file therefore loses no data, or code that writes
-    it again would be blamed.
+    A write through a buffer of a map cannot be seen if it changes no byte. A file with such a buffer therefore loses no
+    data, or code that writes it again would be blamed.
     """
-    node = RUNNING.node
-    is_mapped = any(one is not None and one.shows(file) for one in (reference() for reference in node.memory.maps))
+    node, memory = RUNNING.node, RUNNING.node.memory
     if write_fails("sync", path):
-        if file is not None and node.failed_sync_loses_data and not is_mapped:
-            file.drop_dirty_pages()
-        elif file is not None:
-            node.memory.has_failed_sync = True
+        if not node.failed_sync_loses_data:
+            memory.has_failed_sync = True
+        elif file is None:  # Another thread would get the error too, so its success must store its own changes.
+            memory.dropped_folders = tuple(sorted({*memory.dropped_folders, (path, node.is_in_thread)}))
+        elif any(one is not None and one.lends(file) for one in (reference() for reference in memory.maps)):
+            node.gaps.add(MAP_SYNC_GAP)
         else:
-            node.gaps.add(FOLDER_SYNC_GAP)
+            file.drop_dirty_pages(*part)
         disk.fail(errno.EIO, hint=INJECTED)
-    if node.memory.has_failed_sync and file is not None and node.crash_image is None:
-        node.gaps.add(MAP_SYNC_GAP if is_mapped or node.failed_sync_loses_data else SYNC_GAP)
+    if memory.has_failed_sync and node.crash_image is None:
+        node.gaps.add(SYNC_GAP)
 
 
 def _name_of(kind: str, path: str) -> str:

@@ -16,7 +16,7 @@ from typing import Any, Final
 from checker.model.caveats import Remedy, untried
 from checker.model.faults.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
-from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
+from checker.objects.ground.redirects import RUNNING, original, outside, redirect
 from checker.objects.world import disk
 from checker.objects.world.disk import File, OpenFile, fail, find, names, opened, resolve
 from checker.objects.world.filesystem import listings
@@ -35,10 +35,6 @@ _ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
 _SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
 _DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
 FOLDER_CRASH_GAP: Final = untried("no fault came directly at mkdir or rmdir", Remedy.NONE)
-_SYNC_GAP: Final = untried(
-    "no power failure lost the earlier writes to a file after a write with O_SYNC, although Linux allows that",
-    Remedy.CODE,
-)
 _DISK_STATUS: Final = (4096, 4096, 1 << 28, 1 << 27, 1 << 27, 1 << 26, 1 << 25, 1 << 25, 0, 255)  # 1 TiB, half full
 
 
@@ -112,6 +108,7 @@ def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
     if name not in names() or disk.children(name):
         fail(errno.ENOTEMPTY, path)
     del names()[name]
+    disk.note_folder_change(disk.parent_of(name))
     set_mode(name, None, FOLDER_MODE)
     _note_spared_change()
 
@@ -138,6 +135,8 @@ def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int
     if file is None:
         failure_point("renaming", source)
         _move_folder(source, target)
+        disk.note_folder_change(disk.parent_of(source))
+        disk.note_folder_change(disk.parent_of(target))
         crash_point("renaming", source)
         return
     if os.fsdecode(dst).endswith(os.sep):
@@ -147,6 +146,7 @@ def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int
     failure_point("replacement", target)
     disk.add(target, file)
     del table[source]
+    disk.note_folder_change(disk.parent_of(source))
     disk.note_file_move(file, source, target)
     crash_point("replacement", target)
 
@@ -423,14 +423,12 @@ def write_to(target: OpenFile, data: Any) -> int:
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
         written = written[: accepted_bytes(target, position, len(written), len(file.data))]
-        if flags & _SYNCS and not file.synced.startswith(file.data):
-            note_run_gap(_SYNC_GAP)
         file.write(position, written)
         target.position = position + len(written)
         if flags & os.O_APPEND and RUNNING.node.has_damage_events:
             file.is_log = True
         if flags & _SYNCS:
-            disk.sync_file(file)
+            disk.sync_file(file, file.pages_beside(position, target.position))
         crash_point("write", target.path)
     return len(written)
 
@@ -482,10 +480,10 @@ def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
     target = _on_disk(disk.descriptor_of(fd), errno.EINVAL)
     sync_point(target.file, target.path)
-    if target.file is None:
-        disk.sync_folder(target.path)
-    else:
+    if target.file is not None:
         disk.sync_file(target.file)
+    elif (target.path, RUNNING.node.is_in_thread) not in RUNNING.node.memory.dropped_folders:
+        disk.sync_folder(target.path)
     crash_point("sync", target.path)
 
 

@@ -7,13 +7,14 @@ import mmap
 import os
 import weakref
 from collections.abc import Iterator
+from inspect import BufferFlags
 from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, StandIn, redirect_constructor
 from checker.objects.world import disk
 from checker.objects.world.filesystem.file_calls import ACCESS
 from checker.objects.world.guard import refuse
-from checker.objects.world.write_faults import crash_point, sync_point
+from checker.objects.world.write_faults import MAP_SYNC_GAP, crash_point, sync_point
 
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
 _READS, _WRITES = getattr(mmap, "PROT_READ", 1), getattr(mmap, "PROT_WRITE", 2)
@@ -63,9 +64,26 @@ class MemoryMap(StandIn, bytearray):
         others = [one for one in memory.maps if one() is not None and one() is not self]
         disk.set_or_forget(memory, "maps", (*others, *added))
 
-    def shows(self, file: disk.File | None) -> bool:
-        """Check whether this is a map of *file*."""
-        return self._file is file
+    def lends(self, file: disk.File) -> bool:
+        """Check whether this is a writable map of *file*, and a buffer such as a `memoryview` has it now."""
+        if self._file is not file or self._is_read_only:
+            return False
+        try:
+            super().append(0)  # only an attempt to resize tells
+        except BufferError:
+            return True
+        super().pop()
+        return False
+
+    def __buffer__(self, flags: int) -> memoryview:
+        may_write = flags & BufferFlags.WRITABLE or flags == BufferFlags.FULL_RO  # `memoryview` asks for the latter
+        if may_write and self._is_shared and not self._is_read_only and self._file.dropped and RUNNING.is_here:
+            RUNNING.node.gaps.add(MAP_SYNC_GAP)
+            self._file.make_dirty(self._offset, self._offset + len(self._seen))
+        return super().__buffer__(flags)
+
+    def __bytes__(self) -> bytes:
+        return bytes(super().__buffer__(BufferFlags.SIMPLE))
 
     def store_changes(self) -> None:
         """Write into the file what has changed in the map."""
@@ -109,6 +127,9 @@ class MemoryMap(StandIn, bytearray):
         if isinstance(old, bytes) and len(old) != memoryview(data).nbytes:
             raise IndexError("mmap slice assignment is wrong size")
         super().__setitem__(place, data)
+        written = range(len(self))[place]
+        if self._is_shared and self._file.dropped and (places := [written] if isinstance(written, int) else written):
+            self._file.make_dirty(self._offset + min(places), self._offset + max(places) + 1)
         disk.settle_maps()
 
     def __enter__(self) -> MemoryMap:
@@ -210,10 +231,10 @@ class MemoryMap(StandIn, bytearray):
             file, old, start = self._file, self._file.synced, self._offset + offset
             end = start + size + -size % mmap.PAGESIZE
             path = next((name for name, one in disk.names().items() if one is file), "")
-            sync_point(file, path)
+            sync_point(file, path, start, end)
             disk.sync_file(file)
-            old = old[: len(file.data)].ljust(len(file.data), b"\0")
-            file.synced = old[:start] + file.data[start:end] + old[end:]
+            old, new = (data[: len(file.data)].ljust(len(file.data), b"\0") for data in (old, file.synced))
+            file.synced = old[:start] + new[start:end] + old[end:]
             crash_point("sync", path)
 
     def close(self, *_error: object) -> None:

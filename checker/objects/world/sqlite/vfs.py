@@ -37,9 +37,7 @@ from checker.objects.world.sqlite.database_waits import BUSY_WAIT
 from checker.objects.world.write_faults import crash_point, write_fails
 
 NAME: Final = "raftframe"
-FAULT_GAP: Final = untried(
-    "only the syncs of SQLite could fail, a retry stored their data, and its files never tore", Remedy.NONE
-)
+FAULT_GAP: Final = untried("only the syncs of SQLite could fail, and its files never tore", Remedy.NONE)
 WAIT_GAP: Final = untried(
     "an SQLite connection waited for a lock, and nothing else of its node ran in the meantime: a thread that frees "
     "the lock in time was not tried",

@@ -15,7 +15,7 @@ from checker.model.caveats import split_caveats
 from checker.model.faults.table import MEDIA_FAULTS, Draw, budgets_drawn
 from checker.model.faults.write_faults import DISK_MODES, NOT_ON_EXT4
 from checker.model.system import Local, as_steps
-from checker.objects.world import disk, write_faults
+from checker.objects.world import disk
 from checker.objects.world.filesystem import file_calls
 from checker.objects.world.sqlite import vfs
 from checker.runs.run import Run
@@ -497,11 +497,6 @@ def sync_database():
         database.execute("create table t (x)")
 
 
-def sync_folder():
-    with suppress(OSError):
-        sync(".")
-
-
 def fail_sync():
     write(b"new")
     with suppress(OSError):
@@ -516,7 +511,6 @@ def fail_sync():
         (disk.FOLDER_GAP, lambda: [write(b"", name=name) for name in "ab"], ("act", "power_failure"), sync),
         (disk.EVICTION_GAP, fail_sync, ("fail write 2", "act", "restart"), sync),
         (file_calls.FOLDER_CRASH_GAP, make_folder, ("crash after write 1", "act"), sync),
-        (write_faults.FOLDER_SYNC_GAP, sync_folder, ("fail write", "act"), tuple),
         (vfs.FAULT_GAP, sync_database, ("fail write", "act"), tuple),
     ],
 )

@@ -325,18 +325,20 @@ def test_a_thread_that_is_held_before_the_sync_of_the_folder_causes_no_warning(s
     assert ("but not its folder" in report.not_explored) != syncs_folder
 
 
-@pytest.mark.parametrize("first_flags", [0, os.O_SYNC])
-def test_a_write_with_o_sync_warns_if_it_stores_other_writes_too(first_flags):
-    def make(*_):
-        return [
-            os.write(os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | flags), b"x")
-            for flags in (first_flags, os.O_SYNC)
-        ]
+@pytest.mark.parametrize(
+    ("first", "flags", "verdict"), [(b"x" * 5000, 0, "fail"), (b"x" * 5000, os.O_SYNC, "pass"), (b"x", 0, "pass")]
+)
+def test_a_write_with_o_sync_stores_only_its_own_pages(first, flags, verdict):
+    def save(_found):
+        for data, more in (first, flags), (b"y", os.O_SYNC):
+            os.write(os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | more), data)
 
-    system = ObjectSystem(["a"], make)
-    system.initial("a")
+    system = ObjectSystem(["a"], lambda *_: [*map(Path.read_bytes, Path().glob("log"))], events={"save": save})
 
-    assert ("O_SYNC" in (system.not_explored() or "")) == (not first_flags)
+    def is_whole(nodes):
+        return [*nodes["a"]] in ([], [first + b"y"])
+
+    assert check(system, properties=[is_whole], bounds=Bounds({"save": 1, "power_failures": 1})).verdict == verdict
 
 
 class BreaksOffAQuery:

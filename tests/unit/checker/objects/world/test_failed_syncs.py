@@ -3,7 +3,8 @@
 import mmap
 import os
 import sqlite3
-from contextlib import closing, suppress
+import struct
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 
 import pytest
@@ -57,7 +58,7 @@ class Log:
         self.node, self.on_error = node, on_error
         self.file = os.open("log", os.O_RDWR | os.O_CREAT)
         os.fsync(self.file)
-        self.has_record = os.pread(self.file, 9999, 0) == RECORD
+        self.has_record = os.pread(self.file, len(RECORD), 0) == RECORD
 
     def save(self):
         if not self.has_record:
@@ -74,13 +75,58 @@ class Log:
 
 
 class MappedLog(Log):
-    def sync(self):
-        with mmap.mmap(self.file, 0) as pages:
+    """Writes through a map, which `on_error` gets too."""
+
+    def save(self):
+        os.ftruncate(self.file, 9000)
+        with mmap.mmap(self.file, 0) as pages, self.view_of(pages) as view:
+            view[: len(RECORD)] = RECORD
             try:
                 pages.flush()
             except OSError:
-                pages[:] = RECORD
+                self.on_error(view)
                 pages.flush()
+        self.has_record = True
+        self.node.send("client", "saved")
+
+    view_of = nullcontext
+
+
+class ViewedLog(MappedLog):
+    view_of = memoryview
+
+
+def assigns_again(pages):
+    pages[: len(RECORD)] = RECORD
+
+
+def assigns_the_end_again(pages):
+    pages[4096 : len(RECORD)] = RECORD[4096:]
+
+
+def packs_again(pages):
+    struct.pack_into("5000s", pages, 0, RECORD)
+
+
+def unpacks(pages):
+    struct.unpack_from("5000s", pages)
+
+
+class RenamedLog(Log):
+    def save(self):
+        self.replace()
+        folder = os.open(".", os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        except OSError:
+            self.on_error(self)
+            os.fsync(folder)
+        self.has_record = True
+        self.node.send("client", "saved")
+
+    def replace(self):
+        os.write(os.open("new", os.O_WRONLY | os.O_CREAT | os.O_SYNC), RECORD)
+        Path("new").replace("log")
 
 
 class Database:
@@ -162,10 +208,27 @@ def test_without_the_fault_a_sync_after_a_failed_one_gets_a_warning(on_error, wa
     assert (SYNC_GAP in (report.not_explored or "")) == warns
 
 
-def test_a_mapped_file_loses_nothing_and_gets_a_warning():
-    report = search(system_of(MappedLog, stops))
+@pytest.mark.parametrize(
+    ("store", "on_error", "verdict"),
+    [
+        (MappedLog, len, "fail"),
+        (MappedLog, unpacks, "fail"),
+        (MappedLog, assigns_the_end_again, "fail"),
+        (MappedLog, assigns_again, "pass"),
+        (MappedLog, packs_again, "pass"),
+        (ViewedLog, assigns_again, "pass"),
+        (RenamedLog, id, "fail"),
+        (RenamedLog, RenamedLog.replace, "pass"),
+    ],
+)
+def test_a_retried_sync_of_a_map_or_a_folder_stores_only_what_was_written_again(store, on_error, verdict):
+    report = search(system_of(store, on_error))
 
-    assert report.verdict == "pass" and MAP_SYNC_GAP in report.not_explored
+    assert (report.verdict, bool(report.marks["write_failed"])) == (verdict, True)
+
+
+def test_a_map_whose_writes_are_not_seen_gets_a_warning():
+    assert MAP_SYNC_GAP in search(system_of(ViewedLog, len)).not_explored
 
 
 def test_a_sweep_warns_too(tmp_path, monkeypatch):
