@@ -52,6 +52,7 @@ def after_restart(system, *events, **settings):
         ("write a new; sync_data a", {"a": "oldnew"}),
         ("write a new; sync .", {"a": "old"}),
         ("write a new; create b; sync_all", {"a": "oldnew", "b": ""}),
+        ("write a new; create b; sync_all_by_unix", {"a": "oldnew", "b": ""}),
         ("write_from_stack a ne; sync a; write_from_stack a w!", {"a": "oldne"}),
         ("overwrite a n; overwrite a newer", {"a": "old"}),
         ("write_vector a ne", {"a": "old"}),
@@ -153,7 +154,7 @@ def test_a_failed_operation_returns_eio_and_has_no_effect(line, can_fail, probe)
         ("write a new", "sync a", "old"),
         ("write a new", "overwrite a O; sync a", "Oldnew"),
         ("write_page a x", "write a y; sync a", "old" + "\0" * 4093 + "xxxy"),
-        ("map a; write a new", "sync a", "oldnew"),
+        ("map a; write a new", "sync a", "old"),
     ],
     ids=["retried", "written again", "hole", "mapped"],
 )
@@ -161,6 +162,27 @@ def test_a_sync_after_a_failed_one_stores_only_rewritten_pages(before, after, co
     events = do(f"{STORED}; {before}; sync a; {after}"), *[FINISH] * 5, FAIL, FINISH, FINISH
 
     assert after_restart(probe, *events, slow_disk=True) == {"a": content}
+
+
+@pytest.mark.parametrize(("after", "names"), [("sync .", {"a"}), ("rename b c; sync .", {"c"})])
+def test_a_sync_of_a_folder_after_a_failed_one_stores_it_only_if_it_has_changed(after, names, probe):
+    events = do(f"{STORED}; rename a b; sync .; {after}"), *[FINISH] * 5, FAIL, FINISH, FINISH
+
+    assert after_restart(probe, *events, slow_disk=True).keys() == names
+
+
+@pytest.mark.parametrize(
+    ("append", "content"),
+    [("append_simulated", "oldxy"), ("append_simulated_page", "old" + "\0" * 4093 + "xxxy")],
+    ids=["same page", "hole"],
+)
+def test_an_append_after_a_failed_sync_of_a_simulated_file_stores_only_its_pages(append, content, probe):
+    script = "; ".join(
+        f"{verb} simulated {text}; sync_simulated simulated"
+        for verb, text in [("append_simulated", "old"), (append, "x"), ("append_simulated", "y")]
+    )
+
+    assert last(probe, do(script), FINISH, FAIL, FINISH, "restart", slow_disk=True)["simulated"] == content
 
 
 def test_a_sync_does_not_store_a_write_that_overtakes_it(probe):

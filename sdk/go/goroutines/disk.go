@@ -16,6 +16,8 @@ var ErrWriteFailed = fmt.Errorf("simulated disk: %w", syscall.EIO)
 
 const syncedAfterFailure = "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data"
 
+const pageBytes = 4096
+
 // file has the synced content, and then the content after each later change. nil stands for no file. No byte is
 // changed in place, so versions may share memory.
 type file struct {
@@ -23,7 +25,11 @@ type file struct {
 	synced   int          // the number of changes before versions[0]
 	failed   int          // the number of changes when the last failed sync began
 	appends  map[int]bool // the numbers of the changes that a crash can tear
+	holes    []hole       // left by failed syncs since the file was last replaced
 }
+
+// hole is a range of bytes that the disk lacks in each version after so many changes.
+type hole struct{ start, end, changes int }
 
 // pendingWrite is a write whose goroutine waits for the disk.
 type pendingWrite struct {
@@ -126,7 +132,7 @@ func (n *Node) ReadFile(name string) []byte { return slices.Clone(n.file(name).c
 // WriteFile replaces the content of a file. A crash can undo that, unless [Node.Sync] has returned.
 func (n *Node) WriteFile(name string, data []byte) {
 	_ = n.faultPoint(false, "write to "+name)
-	n.file(name).set(append([]byte{}, data...))
+	n.file(name).replace(append([]byte{}, data...))
 }
 
 // AppendFile is like [Node.WriteFile], but adds to the end of the file. A crash can keep a part of the data.
@@ -144,14 +150,14 @@ func (n *Node) AppendFile(name string, data []byte) {
 // RemoveFile is like [Node.WriteFile], but removes the file.
 func (n *Node) RemoveFile(name string) {
 	_ = n.faultPoint(false, "removal of "+name)
-	n.file(name).set(nil)
+	n.file(name).replace(nil)
 }
 
 // Sync makes a file durable as it is now. It takes the time of a [Node.Write].
 func (n *Node) Sync(name string) { _ = n.sync(name, false) }
 
 // TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. As on Linux, no later sync then stores the changes
-// until the file is written again. That fault is called failed_sync_loses_data.
+// until their pages are written again. That fault is called failed_sync_loses_data.
 func (n *Node) TrySync(name string) error { return n.sync(name, true) }
 
 func (n *Node) sync(name string, canFail bool) error {
@@ -162,7 +168,7 @@ func (n *Node) sync(name string, canFail bool) error {
 	}
 	err := n.writeSimulated(finish, canFail, "sync of "+name)
 	if err != nil {
-		f.failed = max(f.failed, changes)
+		f.failSync(changes)
 	} else if f.failed > 0 && !shared.FailedSyncLosesData {
 		calls := make([]uintptr, 32)
 		warnOnce(calls[:runtime.Callers(3, calls)], syncedAfterFailure+"; to try that, do not leave out failed_sync_loses_data")
@@ -180,6 +186,37 @@ func (n *Node) file(name string) *file {
 func (f *file) current() []byte { return f.versions[len(f.versions)-1] }
 
 func (f *file) set(content []byte) { f.versions = append(f.versions, content) }
+
+func (f *file) replace(content []byte) {
+	f.holes = nil
+	f.set(content)
+}
+
+// failSync drops the unsynced pages. The last one is no hole, because each append writes it again unless it is full.
+func (f *file) failSync(changes int) {
+	if f.failed = max(f.failed, changes); !shared.FailedSyncLosesData || changes != f.changes() {
+		return
+	}
+	stored, content, start := f.versions[0], f.current(), 0
+	for start < min(len(stored), len(content)) && stored[start] == content[start] {
+		start++
+	}
+	if end := len(content) - len(content)%pageBytes; start < end {
+		f.holes = append(f.holes, hole{start, end, changes})
+	}
+}
+
+// withHoles returns the versions as the disk would have them.
+func (f *file) withHoles() [][]byte {
+	versions := slices.Clone(f.versions)
+	for _, lost := range f.holes {
+		for at := max(0, lost.changes+1-f.synced); at < len(versions); at++ {
+			versions[at] = slices.Clone(versions[at])
+			clear(versions[at][lost.start:lost.end])
+		}
+	}
+	return versions
+}
 
 func (f *file) changes() int { return f.synced + len(f.versions) - 1 }
 
@@ -227,6 +264,9 @@ func (n *Node) inherit(crashed *Node) {
 	for _, name := range slices.Sorted(maps.Keys(crashed.files)) {
 		old := crashed.files[name]
 		versions := old.versions
+		if mode != "kept" {
+			versions = old.withHoles()
+		}
 		n.files[name] = &file{appends: map[int]bool{}}
 		if torn, isTorn := crashed.tearAmong(old.tears(writesTo(name)), mode, random); isTorn {
 			versions = [][]byte{versions[torn.kept+1][:torn.end]}

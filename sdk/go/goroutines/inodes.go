@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-const pageBytes, seekData = 4096, 3
+const seekData = 3
 
 // inode is a real file, folder or symbolic link of a node. A file has the latest content, and its undo log leads back to
 // the synced one.
@@ -29,11 +29,17 @@ type inode struct {
 	// A failed sync drops pages. As on Linux, reads still see them, but no later sync stores them unless they are written
 	// again. This has what the disk holds in their place.
 	dropped       map[int64][]byte
+	droppedAt     folderVersion // likewise, a folder stays unsynced until it changes again, or its node restarts
 	hasFailedSync bool
 
-	isMapped       bool
 	isUnseen       bool // it changes without a system call of Go, so no crash undoes anything
 	hasOnlyOwnSync bool // its name was stored by its own sync, or by a sync inside it, and not by one of its folder
+}
+
+// folderVersion has the life in which the sync of a folder has failed, and the folder's changedAt at that moment.
+type folderVersion struct {
+	life      *Node
+	changedAt int
 }
 
 // undo has the size of a file before a change, and the pages that the change has touched. A page ends where the file did.
@@ -103,13 +109,13 @@ func (i *inode) sync(changes int) {
 		i.undoLog, i.synced = i.undoLog[changes-i.synced:], changes
 	}
 	if i.hasFailedSync {
-		warn(syncedAfterFailure + "; that is not tried for mapped files, or without failed_sync_loses_data")
+		warn(syncedAfterFailure + "; that is not tried for files with unseen writes, or without failed_sync_loses_data")
 	}
 }
 
-// failSync drops the unsynced pages. A mapped file keeps them, since a write that makes them dirty again may be unseen.
+// failSync drops the unsynced pages. A file with unseen writes keeps them, since such a write may make them dirty again.
 func (i *inode) failSync() {
-	if i.isMapped || !shared.FailedSyncLosesData {
+	if i.isUnseen || !shared.FailedSyncLosesData {
 		i.hasFailedSync = true
 		return
 	}

@@ -359,9 +359,13 @@ func (c fileCall) syncAll(files ...*inode) syscall.Errno {
 	}
 	err := c.await(c.Number() != syscall.SYS_SYNC, operation)
 	for at, file := range slices.Backward(files) { // a folder comes after its files, which are younger
-		if err != 0 {
+		if err != 0 && file.isFolder() && shared.FailedSyncLosesData {
+			if len(c.node.writes)+len(c.node.paused) == 0 { // another goroutine would get the error too
+				file.droppedAt = folderVersion{c.node, file.changedAt}
+			}
+		} else if err != 0 {
 			file.failSync()
-		} else if !c.node.folder.isOver {
+		} else if !c.node.folder.isOver && file.droppedAt != (folderVersion{c.node, file.changedAt}) {
 			c.sync(file, changes[at])
 		}
 	}
@@ -448,7 +452,7 @@ func (c fileCall) runAndScan() (uintptr, syscall.Errno) {
 func (c fileCall) mapFile(file *inode) (uintptr, syscall.Errno) {
 	address, err := c.Run()
 	if flags := c.integer(3); file != nil && err == 0 && flags&syscall.MAP_ANONYMOUS == 0 {
-		c.mappings, file.isMapped = append(c.mappings, mapping{address, c.Argument(1), file}), true
+		c.mappings = append(c.mappings, mapping{address, c.Argument(1), file})
 		if flags&syscall.MAP_SHARED != 0 && c.integer(2)&syscall.PROT_WRITE != 0 {
 			file.isUnseen = true
 			warnOnce(scheduler.ServiceCalls(), writableMapping)

@@ -146,6 +146,7 @@ var changes = []change{
 	// With file faults, a node handles its system calls. A write may then wait for the disk while it has locked its file.
 	{"syscall/syscall_linux.go", "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {", "@\n\tif runtime.WatchesSystemCalls() { return watch(trap, a1, a2, a3, 0, 0, 0) }"},
 	{"syscall/syscall_linux.go", "func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {", "@\n\tif runtime.WatchesSystemCalls() { return watch(trap, a1, a2, a3, a4, a5, a6) }"},
+	{"runtime/proc.go", "func entersyscall() {", "@\n\tif WatchesSystemCalls() { watchDirectCall(sys.GetCallerPC()) }"},
 	{"runtime/sema.go", "func poll_runtime_Semacquire(addr *uint32) {", "@\n\tif WatchesSystemCalls() {\n\t\tsemacquire1(addr, false, semaBlockProfile, 0, waitReasonSyncMutexLock)\n\t\treturn\n\t}"},
 	// A crash takes the mappings away from the goroutines that it freezes. They must not end the program after their run.
 	{"runtime/signal_unix.go", "func sigpanic() {", "@\n\tif WatchesSystemCalls() {\n\t\tgetg().paniconfault = true\n\t}"},

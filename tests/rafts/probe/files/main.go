@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 type probe struct {
@@ -116,6 +118,10 @@ func (p *probe) do(verb, name, argument string) (err error) {
 		return syscall.Fdatasync(p.descriptor(name))
 	case "sync_all":
 		syscall.Sync()
+	case "sync_all_by_unix":
+		unix.Sync()
+	case "append_simulated_page":
+		p.AppendFile(name, []byte(strings.Repeat(argument, 4096)))
 	case "rename":
 		p.files[argument], p.files[name] = p.files[name], nil
 		return os.Rename(p.path(name), p.path(argument))
