@@ -21,12 +21,13 @@ class CaveatKind(Enum):
     UNTRIED = auto()  # Some runs were not tried. That limits a pass, and cannot explain a failure.
     WALL_CLOCK = auto()  # The code reads the wall clock, and no run has tried to change that.
     INCONCLUSIVE = auto()  # The runs may differ from real ones in a way that hides a bug. A pass becomes `unknown`.
+    MERGED = auto()  # Different states counted as one. The pass of an exhaustive search becomes `unknown`.
     MISSED_FILE = auto()  # A node looked for a file that only the real disk has.
     WEAKER_SEARCH = auto()  # The usual search was impossible. No other warning may take this one's place in a report.
 
     @property
     def is_untried(self) -> bool:
-        return self in (CaveatKind.UNTRIED, CaveatKind.WALL_CLOCK)
+        return self in (CaveatKind.UNTRIED, CaveatKind.WALL_CLOCK, CaveatKind.MERGED)
 
 
 class Remedy(IntEnum):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from attrs import field, frozen
 
-from checker.model.caveats import is_inconclusive, split_caveats
+from checker.model.caveats import CaveatKind, is_inconclusive, split_caveats
 from checker.model.system_info import SystemInfo
 from checker.search.counterexample import Counterexample, Witness
 
@@ -349,7 +349,9 @@ class ReportFacts:
 
     @property
     def _is_inconclusive(self) -> bool:
-        return any(map(is_inconclusive, split_caveats(self.not_explored)))
+        caveats = split_caveats(self.not_explored)
+        has_skipped_runs = self.sampling is None and any(one.kind is CaveatKind.MERGED for one in caveats)
+        return has_skipped_runs or any(map(is_inconclusive, caveats))
 
     @property
     def _is_void(self) -> bool:

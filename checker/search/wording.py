@@ -614,7 +614,7 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
     every = *found, *sorted(split_caveats(report.not_explored), key=_urgency)
-    first = CaveatKind.INCONCLUSIVE, CaveatKind.WEAKER_SEARCH
+    first = CaveatKind.INCONCLUSIVE, CaveatKind.MERGED, CaveatKind.WEAKER_SEARCH
     return tuple(sorted(every, key=lambda text: [Caveat(text).kind is not kind for kind in first]))
 
 

@@ -41,7 +41,7 @@ def test_only_gaps_about_untried_runs_allow_a_pass():
 
 
 def test_a_new_kind_of_caveat_needs_a_decision():
-    by_kind, by_place = {"UNTRIED", "WALL_CLOCK", "WEAKER_SEARCH", "INCONCLUSIVE"}, {"OTHER", "MISSED_FILE"}
+    by_kind, by_place = {"UNTRIED", "WALL_CLOCK", "WEAKER_SEARCH", "INCONCLUSIVE", "MERGED"}, {"OTHER", "MISSED_FILE"}
 
     assert {kind.name for kind in CaveatKind} == by_kind | by_place
 

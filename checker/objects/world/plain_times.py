@@ -2,7 +2,7 @@
 
 States are compared by how far their instants are from now. A plain time does not move with the clock, so a state that
 has one differs from the same state at a later time. The search for plain times is a guess: a number is taken for a time
-if it is near one of the node's clocks. A wrong guess only costs states, and a time jump does not depend on it.
+if it is near one of the node's clocks. A wrong guess costs states, and a time jump does not depend on it.
 """
 
 from __future__ import annotations
@@ -27,10 +27,14 @@ _MOST_BINARY_BYTES: Final = 1 << 14  # beside zeros; of more, only the text is r
 
 
 class PlainTime(NamedTuple):
-    """A possible time, and how far from a clock it may be. Any bytes look like a number, so theirs must be nearer."""
+    """A possible time, and how far from a clock it may be. Any bytes look like a number, so theirs must be nearer.
+
+    is_doubtful: it was read from bytes, or is the later of two readings of a date without a time zone.
+    """
 
     seconds: float
     reach_s: float = 400 * DAY_S
+    is_doubtful: bool = False
 
     def is_near(self, begun: float, now: float) -> bool:
         """Check whether it may come from a clock that has run from *begun* to *now*."""
@@ -53,10 +57,8 @@ def _times_in_text(text: str) -> list[PlainTime]:
     for written in _DATE.findall(text):
         with suppress(ValueError):
             date = datetime.datetime.fromisoformat(written)
-            found += [
-                PlainTime(date.timestamp()),
-                PlainTime(date.replace(tzinfo=date.tzinfo or datetime.UTC).timestamp()),
-            ]
+            early, late = sorted([date.timestamp(), date.replace(tzinfo=date.tzinfo or datetime.UTC).timestamp()])
+            found += [PlainTime(early), PlainTime(late, is_doubtful=True)]
     return found
 
 
@@ -71,7 +73,7 @@ def _times_in_bytes(data: bytes) -> list[PlainTime]:
             for code, size in (("d", 8), ("Q", 8), ("I", 4)):
                 for start in range(min(size, len(view))):
                     numbers += view[start : len(view) - (len(view) - start) % size].cast(code)  # type: ignore[call-overload]  # a code in a variable
-        found += [PlainTime(time.seconds, 7 * DAY_S) for number in set(numbers) for time in times_in(number)]
+        found += [PlainTime(time.seconds, 7 * DAY_S, True) for number in set(numbers) for time in times_in(number)]
     return found
 
 

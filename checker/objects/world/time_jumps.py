@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.model.caveats import Remedy, untried
+from checker.model.caveats import Caveat, CaveatKind, Remedy, untried
 from checker.model.introspection import codes_in, names_used_by
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
@@ -39,6 +39,11 @@ PLAIN_TIME_GAP: Final = untried(
     "the code keeps a time as a date, a rounded number or a string, or in a file, so states that differ only in how "
     "long ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a "
     "budget"
+)
+DEADLINE_GAP: Final = Caveat(
+    "the code keeps a deadline as a date, a rounded number or a string, and the search stopped following its timers "
+    'before that deadline: pass timer_budget="timeouts", and give that budget a bound',
+    CaveatKind.MERGED,
 )
 _FAR_GAP: Final = untried(
     "the code has a deadline that is more than a year away, and no time jump is so long", Remedy.OWN_TEST
@@ -102,6 +107,12 @@ def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
     if abs(node.now - START - node.memory.jumped_s) < 1e-6:
         return False
     return any(_is_of_a_clock(node, time) for time in times)
+
+
+def has_plain_deadline(node: Node, times: Iterable[PlainTime]) -> bool:
+    """Check whether one of *times* is ahead of a clock of *node*, by more than a rounding explains."""
+    clear = [time for time in times if not time.is_doubtful]
+    return any(time > node.now - lead_s + 1 for lead_s in (0, node.lead_s) for time in _of_clock(node, clear, lead_s))
 
 
 def has_sent_time(node: Node) -> bool:

@@ -103,8 +103,35 @@ class Poller(Dates):
             super().look()
 
 
-def test_a_date_that_timers_leave_behind_is_named():
-    assert "keeps a time as a date" in search(Poller).not_explored
+def test_a_search_that_stops_before_a_stored_date_is_no_pass():
+    report = search(Poller)
+
+    assert report.verdict == "unknown" and "timer_budget" in report.warnings[0]
+
+
+def test_a_bound_of_timers_gives_that_search_a_verdict():
+    system = ObjectSystem(["it"], lambda *_: Poller(), events={"look": Poller.look}, timer_budget="timeouts")
+
+    report = check(
+        system, properties=[lambda nodes: not nodes["it"].verdict], bounds=Bounds({"look": 1, "timeouts": 9})
+    )
+
+    assert report.verdict == "pass"
+
+
+class Stamped(Poller):
+    def __init__(self):
+        self.until, self.verdict = datetime.now(), ""
+
+    async def look(self):
+        while datetime.now() >= self.until:
+            await asyncio.sleep(1)
+
+
+def test_a_date_in_the_past_is_only_named():
+    report = search(Stamped)
+
+    assert report.verdict == "pass" and "keeps a time as a date" in report.not_explored
 
 
 def in_file(encode, decode):
