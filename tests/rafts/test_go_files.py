@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import PipeSystem, build_program
+from checker import PipeSystem, UsageError, build_program
 from checker.model.system import ClientCommand
 from checker.pipes import ProgramError
 from scenarios import check_scenario
@@ -317,8 +317,6 @@ def test_a_run_leaves_no_descriptor_and_no_mapping(probe):
 @pytest.mark.parametrize(
     ("event", "files", "warning"),
     [
-        (do("write_mapped a new"), {"a": "new"}, "writes through a mapping are not seen"),
-        (do("write_raw a new"), {"a": "oldnew"}, "has changed without a system call of Go"),
         (do("create b; sync b"), {"a": "old", "b": ""}, "the new file b was synced, but not its folder"),
         (do("mkdir d; create d/b; sync d"), {"a": "old", "d/b": ""}, "the new folder d was used, but its parent"),
         (do("mkdir d7; create d7/b; sync d7/b"), {"a": "old", "d7/b": ""}, "the new folder d* was used"),
@@ -332,6 +330,17 @@ def test_a_warning_names_what_is_not_tried(event, files, warning):
     assert (after_restart(system, do(STORED)), system.not_explored()) == ({"a": "old"}, None)
     assert after_restart(system, do(STORED), event) == files
     assert warning in system.not_explored()
+
+
+@pytest.mark.parametrize(
+    ("script", "cause"),
+    [("write_mapped a new", "a memory map"), ("write_raw a new", "RawSyscall"), ("write_raw b new", "RawSyscall")],
+)
+def test_a_write_that_no_crash_could_undo_is_refused(script, cause):
+    with pytest.raises(UsageError, match=f"(?s){cause}.*test without file_faults"):
+        after_restart(new_probe(), do(STORED), do(script))
+
+    assert after_restart(new_probe(without=["file_faults"]), do(STORED), do(script)) != {"a": "old"}
 
 
 @pytest.mark.parametrize(

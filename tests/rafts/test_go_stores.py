@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import PipeSystem, Unbounded, build_program, check
+from checker import PipeSystem, Unbounded, UsageError, build_program, check
 from scenarios import check_scenario, gotest
 from tests.rafts.tools import PROBE, last
 
@@ -151,10 +151,12 @@ def test_an_own_log_store_without_syncs_fails():
         play("TestRaft/bolt-no_sync", SNAPSHOT_AND_RESTARTS)
 
 
-def test_a_file_of_c_code_survives_with_a_warning(monkeypatch):
+def test_a_file_of_c_code_is_refused(monkeypatch):
     monkeypatch.setenv("CGO_ENABLED", "1")
     monkeypatch.setenv("CC", "gcc")
     system = PipeSystem([build_program(PROBE / "cgo")])
 
-    assert last(system, "create", "restart")["exists"]
+    assert last(system, "create")["exists"]
+    with pytest.raises(UsageError, match="as by cgo"):
+        last(system, "create", "restart")
     assert "calls C code, whose writes and syncs are not seen" in system.not_explored()

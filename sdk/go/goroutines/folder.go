@@ -124,11 +124,14 @@ func (f *realFolder) remove() {
 	}
 }
 
+const withoutFileFaults = "write with package os, or test without file_faults"
+
 // refusedUses has the way out for each thing by which a node would change the real machine, or depend on it.
 var refusedUses = map[string]string{
 	"socket":  "a real socket; use Node.Call",
 	"file":    "a change of a real file; use Node.WriteFile or Node.Folder",
 	"process": "a real process; replace it in the test",
+	"mapping": "writes through a memory map; " + withoutFileFaults,
 	"pipe":    "a wait for a real pipe; use io.Pipe",
 	"signal":  "a signal to the node's own process; call the code that handles it",
 	"seed":    "math/rand after rand.Seed, whose stream all nodes and runs would share; use rand.New, or set GODEBUG=randseednop=1",

@@ -32,7 +32,6 @@ type inode struct {
 	droppedAt     folderVersion // likewise, a folder stays unsynced until it changes again, or its node restarts
 	hasFailedSync bool
 
-	isUnseen       bool // it changes without a system call of Go, so no crash undoes anything
 	hasOnlyOwnSync bool // its name was stored by its own sync, or by a sync inside it, and not by one of its folder
 }
 
@@ -58,11 +57,10 @@ func (i *inode) realSize() int64 {
 	return status.Size
 }
 
-// checkSize notices most changes that were not seen.
+// checkSize refuses most changes that were not seen.
 func (i *inode) checkSize() {
-	if size := i.realSize(); size != i.size && !i.isUnseen {
-		i.isUnseen = true
-		warn(unseenChange)
+	if i.realSize() != i.size {
+		panic(shared.Unmodelled(unseenChange))
 	}
 }
 
@@ -109,13 +107,13 @@ func (i *inode) sync(changes int) {
 		i.undoLog, i.synced = i.undoLog[changes-i.synced:], changes
 	}
 	if i.hasFailedSync {
-		warn(syncedAfterFailure + "; that is not tried for files with unseen writes, or without failed_sync_loses_data")
+		warn(syncedAfterFailure + "; to try that, do not leave out failed_sync_loses_data")
 	}
 }
 
-// failSync drops the unsynced pages. A file with unseen writes keeps them, since such a write may make them dirty again.
+// failSync drops the unsynced pages.
 func (i *inode) failSync() {
-	if i.isUnseen || !shared.FailedSyncLosesData {
+	if !shared.FailedSyncLosesData {
 		i.hasFailedSync = true
 		return
 	}
@@ -138,7 +136,7 @@ func (i *inode) crash(part string, keep keeper) (loss string) {
 		clear(i.dropped)
 		torn.kept++
 	}
-	if i.hasFailedSync, i.failsAt = false, 0; i.isUnseen || len(i.undoLog) == 0 {
+	if i.hasFailedSync, i.failsAt = false, 0; len(i.undoLog) == 0 {
 		return ""
 	}
 	kept := keep.count(part, len(i.undoLog))
@@ -176,9 +174,6 @@ func (i *inode) undoFrom(offset int64, saved undo) {
 }
 
 func (i *inode) tears(part string) (tears []tear) {
-	if i.isUnseen {
-		return nil
-	}
 	for kept, saved := range i.undoLog {
 		tears = append(tears, tearsOf(part, kept, saved.start, saved.end)...)
 	}

@@ -21,8 +21,7 @@ var hasFileFaults = shared.IsEnabled("file_faults")
 var initialCgoCalls = runtime.NumCgoCall()
 
 const (
-	writableMapping = "a node maps a file for writing, and writes through a mapping are not seen: a crash loses no write to that file"
-	writeInStart    = "a node writes files while it starts (%s), and no crash or failure comes between those writes; " +
+	writeInStart = "a node writes files while it starts (%s), and no crash or failure comes between those writes; " +
 		"to try that, do not leave out faults_in_starts, or open the store at the first request"
 	writeInHandle = "a node writes files in Handle, and no crash or failure comes between those writes; write in a goroutine"
 
@@ -450,13 +449,16 @@ func (c fileCall) runAndScan() (uintptr, syscall.Errno) {
 }
 
 func (c fileCall) mapFile(file *inode) (uintptr, syscall.Errno) {
+	flags := c.integer(3)
+	if file == nil || flags&syscall.MAP_ANONYMOUS != 0 {
+		return c.Run()
+	} else if flags&syscall.MAP_SHARED != 0 && c.integer(2)&syscall.PROT_WRITE != 0 {
+		defer c.leave()()
+		c.node.onRealUse("mapping", "", scheduler.ServiceCalls())
+	}
 	address, err := c.Run()
-	if flags := c.integer(3); file != nil && err == 0 && flags&syscall.MAP_ANONYMOUS == 0 {
+	if err == 0 {
 		c.mappings = append(c.mappings, mapping{address, c.Argument(1), file})
-		if flags&syscall.MAP_SHARED != 0 && c.integer(2)&syscall.PROT_WRITE != 0 {
-			file.isUnseen = true
-			warnOnce(scheduler.ServiceCalls(), writableMapping)
-		}
 	}
 	return address, err
 }

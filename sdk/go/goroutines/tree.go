@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"raftframe/internal/shared"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,8 +15,7 @@ import (
 )
 
 const (
-	unseenChange = "a file in a node's folder has changed without a system call of Go, as by cgo or another process: " +
-		"a crash loses none of its writes"
+	unseenChange = "a change in a node's folder without a system call of Go, as by cgo or RawSyscall; " + withoutFileFaults
 	unsyncedFile = "the new file %s was synced, but not its folder: the file survives a crash here, as on ext4, XFS and Btrfs; " +
 		"for other POSIX systems, sync both"
 	unsyncedFolder = "the new folder %s was used, but its parent was not synced: a sync inside it lets it survive a crash here, " +
@@ -149,14 +149,11 @@ func (t *fileTree) log(file *inode, saved undo) {
 	}
 }
 
-// scanForUnseen makes the changes of names durable that no system call of Go has made. Their syncs are unseen too.
+// scanForUnseen refuses the changes of names that no system call of Go has made. Their syncs would be unseen too.
 func (t *fileTree) scanForUnseen() {
 	before := t.present
-	t.scan()
-	for _, name := range differences(before, t.present) {
-		warn(unseenChange)
-		t.store(before[name])
-		t.store(t.present[name])
+	if t.scan(); !maps.Equal(before, t.present) {
+		panic(shared.Unmodelled(unseenChange))
 	}
 }
 
@@ -253,7 +250,7 @@ func (t *fileTree) warnOfName(file *inode) {
 // unsyncedParts leaves out the files to which no name can lead after a crash.
 func (t *fileTree) unsyncedParts() (parts []string) {
 	for _, file := range t.inodes {
-		isUnsynced := !file.isUnseen && len(file.undoLog)+len(file.dropped) > 0
+		isUnsynced := len(file.undoLog)+len(file.dropped) > 0
 		if isUnsynced && (namesOf(file, t.present) != nil || namesOf(file, t.synced) != nil) {
 			parts = append(parts, t.partOf(file))
 		}
@@ -279,11 +276,7 @@ func (t *fileTree) storedFiles() (files []storedFile) {
 		if !file.isFile() || namesOf(file, t.present) == nil {
 			continue
 		}
-		bytes := file.realSize()
-		if !file.isUnseen {
-			bytes = min(bytes, file.dataEnd)
-		}
-		if bytes > 0 {
+		if bytes := min(file.realSize(), file.dataEnd); bytes > 0 {
 			files = append(files, storedFile{t.shown(file.path), bytes, file.flip})
 		}
 	}

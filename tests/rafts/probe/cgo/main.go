@@ -1,4 +1,4 @@
-// Command cgo has a node that creates a file in C. test_go_stores.py expects a warning.
+// Command cgo has a node that creates a file in C. test_go_stores.py expects a refusal.
 package main
 
 // #include <fcntl.h>
