@@ -393,7 +393,7 @@ def _judge_answers(
     for answer in answers:
         is_read, reads = answer.kind == "read", dict(seen.reads)
         number = answer.value if is_read else answer.number
-        index, term = places.get(number, (0, 0))
+        index, term = (0, 0) if number is None else places.get(number, (0, 0))
         is_forwarded = isinstance(number, int) and number >= FIRST_MISDIRECTED
         is_forwarded |= term == _QUEUED and not has_led  # a deposed leader may hand its queue to its successor
         is_passed_on = is_read and not has_led
