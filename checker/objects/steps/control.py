@@ -11,6 +11,7 @@ import decimal
 import difflib
 import importlib.util
 import io
+import os
 import pickle
 import sys
 import types
@@ -397,9 +398,16 @@ class Control:
         node, machine = RUNNING.node, Node("import")
         machine.gaps, machine.folder, machine.given_folders = node.gaps, node.folder, node.given_folders
         machine.memory.files = {path: None for path, file in node.memory.files.items() if file is None}
+        machine.is_for_import, own = True, _environment()
+
+        def load_on_machine() -> Any:
+            changed = (os.fsdecode(variable) for variable, _ in own.items() ^ _environment().items())
+            machine.unseen_variables = node.unseen_variables.union(changed)
+            return load()
+
         RUNNING.node = machine
         try:
-            module = self._adopt_import(load)
+            module = self._adopt_import(load_on_machine, is_nested=node.is_for_import)
         finally:
             RUNNING.node = node
         if any(machine.memory.files.values()):
@@ -407,8 +415,9 @@ class Control:
             refuse(f"imports {name}, which writes files while it is imported: let make= or the program write them")
         return module
 
-    def _adopt_import(self, load: Callable[[], Any]) -> Any:
-        changes, was_reconfigured = self.suspend(), self.variables.was_reconfigured
+    def _adopt_import(self, load: Callable[[], Any], *, is_nested: bool = False) -> Any:
+        """Return load(), whose changes become first values. If it *is_nested*, it sees those of the outer import."""
+        changes, was_reconfigured = () if is_nested else self.suspend(), self.variables.was_reconfigured
         try:
             module = load()
             self.finder.add_module(module)
@@ -417,6 +426,11 @@ class Control:
             self.variables.adopt()
             self.variables.was_reconfigured = was_reconfigured
             self.variables.write(changes)
+
+
+def _environment() -> dict[bytes, bytes]:
+    """Return a copy of `os.environ`. That counts as no read of a variable."""
+    return dict(vars(os.environ)["_data"])
 
 
 class _GeventRefusal:

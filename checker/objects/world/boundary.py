@@ -123,6 +123,11 @@ def _parse_ip_address(parse: Function, *given: Any, **named: Any) -> Any:
 
 
 def _read_variable(environ: Any, name: str | bytes) -> str | bytes:
+    if name in RUNNING.node.unseen_variables:
+        refuse(
+            f"sets the environment variable {name!r}, and imports a module that reads it, but all nodes share one "
+            "import: set it before the search, or let make= return node.run_program(..., env=...)"
+        )
     value: str | bytes = original(type(environ).__getitem__)(environ, name)
     SECRETS.note_read(os.fsdecode(name))
     decoy = SECRETS.hidden.get((os.fsdecode(name), os.fsdecode(value)))
