@@ -143,6 +143,8 @@ class Abilities(OptionalMembers):
     _code_key: Any = None
     _request_threads_for: Callable[[Iterable[str]], None] = do_nothing
     """These two identify the code under test, and ask for threads if some events need them: see `late_threads.py`."""
+    _forget_runtime: Callable[[], None] = do_nothing
+    """Forget all that depends on the nodes' runtime, because they have got threads."""
     runner: NodeRunner | None = None
     wrappers: Mapping[str, Callable[..., Any]] | None = None
     """These two are the step runner of an `ObjectSystem`, and the functions around its events."""

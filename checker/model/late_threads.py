@@ -66,7 +66,7 @@ def can_restart() -> bool:
 
 
 def forget_on_grant(dependent: Any, system: object) -> None:
-    """Call `dependent._forget_runtime()` if *system* gets threads."""
+    """Call the member `_forget_runtime` of *dependent* if *system* gets threads."""
     if key := abilities_of(innermost_system(system))._code_key:
         _DEPENDENTS[dependent] = key
 
@@ -120,5 +120,5 @@ def _grant() -> None:
     os.environ[GRANTS_VARIABLE] = " ".join(sorted(REQUESTS.union(grants())))
     for dependent, key in reversed(list(_DEPENDENTS.items())):  # the oldest system knows a library's first state
         if any(request.partition(":")[0].partition("+")[0] == key for request in REQUESTS):
-            dependent._forget_runtime()
+            abilities_of(dependent)._forget_runtime()
     REQUESTS.clear()

@@ -76,8 +76,8 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
     if problem:
         click.echo(f"the draft does not work yet: {problem}", err=True)
         raise click.exceptions.Exit(1)
-    verdict = "passes validation" if module.raft.trial.error is None else "runs the suite, without validation"
-    if module.raft.trial.error is None and not module.raft.trial.is_whole:
+    verdict = "passes validation" if module.raft.probes.trial.error is None else "runs the suite, without validation"
+    if module.raft.probes.trial.error is None and not module.raft.probes.trial.is_whole:
         verdict = "runs the suite, but validation ended early because a server failed"
     saving = f"Add it to {place}" if place else "Save it as adapter.py"
     click.echo(f"the draft {verdict}. {saving}, check its guesses, and run:", err=True)

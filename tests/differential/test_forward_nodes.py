@@ -203,7 +203,7 @@ def test_a_failed_smoke_test_of_threads_is_explained_with_few_snapshots(calls, m
     def error_and_snapshots():
         raft = RaftAdapter(lambda names: threaded_raft.cluster(names, NeverCommits), server=threaded_raft.server)
         calls.clear()
-        return str(raft.with_servers(5).trial.error), calls["take"]
+        return str(raft.with_servers(5).probes.trial.error), calls["take"]
 
     error, few = error_and_snapshots()
     monkeypatch.setattr(trial, "without_snapshots", lambda _: nullcontext())

@@ -67,15 +67,27 @@ class AdapterArguments:
         """The number of servers that are asked of the function `system`."""
         return (self.servers or USUAL_SIZE) if self.chosen_size is None else self.chosen_size
 
-    def with_size(self, size: int) -> AdapterArguments:
-        """Return the record for *size* servers. Only the Raft's own size can be pinned."""
-        if size == (self.servers or USUAL_SIZE):
+    @property
+    def unpinned(self) -> AdapterArguments:
+        """The record that differs only in its `sizes`. It has the same servers."""
+        return evolve(self, is_pinned=False)
+
+    def with_servers(self, count: int) -> AdapterArguments:
+        """Return the record for *count* servers, unless the size is fixed. Only the Raft's own size can be pinned."""
+        if count == self.size or self.is_made or (self.is_program and self.servers is not None):
+            return self
+        if count == (self.servers or USUAL_SIZE):
             return evolve(self, chosen_size=None)
-        return evolve(self, chosen_size=size, is_pinned=False)
+        return evolve(self, chosen_size=count, is_pinned=False)
 
     def with_settings(self, chosen: Mapping[str, Any]) -> AdapterArguments:
         """Return the record in which exactly these settings are *chosen*."""
         return evolve(self, chosen_settings=dict(sorted(chosen.items())))
+
+    def without_settings(self, *names: str) -> AdapterArguments:
+        """Return the record with the default values of the settings *names*."""
+        kept = {name: value for name, value in self.chosen_settings.items() if name not in names}
+        return self if len(kept) == len(self.chosen_settings) else self.with_settings(kept)
 
     @property
     def sizes(self) -> tuple[int, ...]:

@@ -17,7 +17,7 @@ from typing import Any, Final
 from checker.objects.ground.values import ATOMS
 from checker.objects.world.network.fields import Fields, fields_of, is_protobuf
 from checker.objects.world.network.packets import RpcMessage
-from checker.raft.adapter.wire import frames, values_in
+from checker.raft.adapter.reading.wire import frames, values_in
 from checker.raft.view import APPEND, APPENDED, INSTALLED, OTHER, PRE_VOTE, REQUEST_VOTE, SNAPSHOT, VOTE
 
 _REQUESTS: Final = {

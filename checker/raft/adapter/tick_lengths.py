@@ -27,7 +27,7 @@ _TICKS: WeakKeyDictionary[RaftAdapter, int] = WeakKeyDictionary()
 
 def ticks_per_rpc(raft: RaftAdapter) -> int:
     """Return the ticks after which open RPCs fail. A server that polls its messages needs time to respond."""
-    return max(1, election_ticks(raft) // 2) if "timer" in raft.background_kinds else 1
+    return max(1, election_ticks(raft) // 2) if "timer" in raft.probes.background_kinds else 1
 
 
 def election_ticks(raft: RaftAdapter) -> int:
@@ -35,9 +35,9 @@ def election_ticks(raft: RaftAdapter) -> int:
 
     It is the longest time that a follower of a first leader waits after a heartbeat until it campaigns.
     """
-    if raft.trial.election_ticks:
-        return raft.trial.election_ticks
-    plain = raft.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3)
+    if raft.probes.trial.election_ticks:
+        return raft.probes.trial.election_ticks
+    plain = raft.with_arguments(raft.arguments.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3))
     if plain not in _TICKS:
         with probing():
             _TICKS[plain] = _measure_election_ticks(plain)
@@ -54,7 +54,7 @@ def _measure_election_ticks(raft: RaftAdapter) -> int:
 
 
 def _longest_wait(raft: RaftAdapter, run: Run) -> int:
-    scheduler = RunScheduler(run, raft.background_kinds)
+    scheduler = RunScheduler(run, raft.probes.background_kinds)
     for event in "timeout", "heartbeat":
         scheduler.settle()
         run.fire(0, event)
@@ -89,4 +89,4 @@ def why_untimed(raft: RaftAdapter) -> str | None:
 
 def untimed_work(raft: RaftAdapter) -> list[str]:
     """Return the kinds of background work that let no time pass."""
-    return [kind for kind in raft.background_kinds if kind != "timer"]
+    return [kind for kind in raft.probes.background_kinds if kind != "timer"]

@@ -20,13 +20,13 @@ class AdapterTraits(RaftTraits):
 
     def __init__(self, raft: RaftAdapter, *, measures_settings: bool) -> None:
         checks_quorum = "check_quorum" in raft.features or EXPIRE_QUORUM in raft.stepper.events
-        super().__init__(raft.reader, raft.background_kinds, checks_quorum=checks_quorum)
+        super().__init__(raft.reader, raft.probes.background_kinds, checks_quorum=checks_quorum)
         self.has_threads = raft.has_threads
         self._raft, self._measures_settings = raft, measures_settings
 
     @property
     def _behaviour(self) -> TrialResult:
-        return self._raft.behaviour if self._measures_settings else self._raft.trial
+        return self._raft.probes.behaviour if self._measures_settings else self._raft.probes.trial
 
     def expiry(self, meaning: str) -> str | None:
         """Return the adapter's event for *meaning*."""
@@ -38,21 +38,21 @@ class AdapterTraits(RaftTraits):
 
     def sticks(self, *, is_new: bool) -> bool:
         """Check whether the validation has seen such a follower."""
-        return self._raft.trial.sticks_after_start if is_new else self._behaviour.sticks
+        return self._raft.probes.trial.sticks_after_start if is_new else self._behaviour.sticks
 
     def asks_in_turn(self) -> bool:
         """Check whether a first candidate does."""
-        return self._raft.facts.asks_in_turn
+        return self._raft.probes.facts.asks_in_turn
 
     def has_rpc_timeouts(self) -> bool:
         """Check whether a first leader has such a timer."""
-        return self._raft.facts.rpc_timeout_ms > 0
+        return self._raft.probes.facts.rpc_timeout_ms > 0
 
     def greetings(self) -> Collection[str]:
         """Return the types with which servers start, if a probe elects nobody without them."""
         raft = self._raft
-        timed, at_start = raft.facts.timed_greetings, raft.trial.greetings - {*VOTE_TYPES}
-        is_needed = timed or (at_start and (not self._measures_settings or raft.shows(needs_greetings)))
+        timed, at_start = raft.probes.facts.timed_greetings, raft.probes.trial.greetings - {*VOTE_TYPES}
+        is_needed = timed or (at_start and (not self._measures_settings or raft.probes.shows(needs_greetings)))
         return timed | at_start if is_needed else ()
 
     def tick_lengths(self) -> TickLengths | None:

@@ -72,8 +72,8 @@ class AdapterGuide(RaftGuide):
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft)
         self._raft, self._features, stepper = raft, raft.features, raft.stepper
-        self.background, self.looking_ahead = raft.background_kinds, raft.rules_about_crashes
-        unchecked = {name for habit in raft.habits for name in HABITS[habit].unchecked}
+        self.background, self.looking_ahead = raft.probes.background_kinds, raft.rules_about_crashes
+        unchecked = {name for habit in raft.variant.habits for name in HABITS[habit].unchecked}
         self.warnings = *raft.rules, *(rule for rule in causal_rules(self) if rule.name not in unchecked)
         self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
         self._has_expire = self._forgetting in stepper.events
@@ -86,7 +86,7 @@ class AdapterGuide(RaftGuide):
         has_partial_expire = stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
         with suppress(Exception):  # a run will show it
-            self.polling_factor = max(1, raft.facts.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
+            self.polling_factor = max(1, raft.probes.facts.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
         # An exhaustive search takes a snapshot after each poll, and starts a program again for each step. It cannot
         # stop within a timeout or a normal form, so it would exceed its share before it had covered any bound.
         self.has_exhaustive_part = self.polling_factor == 1 and not raft.arguments.is_program
@@ -94,7 +94,7 @@ class AdapterGuide(RaftGuide):
         self.has_late_requests = "late_requests" in self._features
         self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
-        is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not raft.facts.campaigns_at_once}
+        is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not raft.probes.facts.campaigns_at_once}
         self.partial_kinds = {
             whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := kind.name.removeprefix("partial "))
         }
@@ -154,7 +154,7 @@ class AdapterGuide(RaftGuide):
         """
         state = run.states[actor]
         if name == "timer":
-            working = {timer for _, timer in self._raft.trial.working_timers if timer}
+            working = {timer for _, timer in self._raft.probes.trial.working_timers if timer}
             return "" if working and working.isdisjoint(timer_names(self._raft.stepper, run.nodes, state)) else name
         if name not in self._replaced or self.view(state).role != FOLLOWER:
             return name
@@ -168,7 +168,9 @@ class AdapterGuide(RaftGuide):
 
     def needed_inputs(self) -> Mapping[str, FieldReader]:
         """Watch the state machines, if the adapter maps them."""
-        return {"applied_states_match": _applied_state} if {"applied", "data"} <= {*self._raft.trial.shown} else {}
+        return (
+            {"applied_states_match": _applied_state} if {"applied", "data"} <= {*self._raft.probes.trial.shown} else {}
+        )
 
     def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
         """Return the watch of Raft's properties."""
@@ -184,14 +186,16 @@ class AdapterGuide(RaftGuide):
 
     def meets(self, requires: Collection[str]) -> bool:
         """Also leave out the scenarios that a habit rules out. Newcomers can begin as outsiders instead."""
-        denied = {HABITS[habit].usual for habit in self._raft.habits} - {"newcomers"}
+        denied = {HABITS[habit].usual for habit in self._raft.variant.habits} - {"newcomers"}
         denied |= {"crash_points", "disk_faults", "slow_apply", "any_role"} - self._features
         return super().meets(requires) and denied.isdisjoint(requires)
 
     def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:
         """Return the settings that the conformance suite would choose."""
         raft = self._raft
-        return required_settings(raft.settings, raft.habits, requires, servers, fails_calls=raft.stepper.fails_calls)
+        return required_settings(
+            raft.settings, raft.variant.habits, requires, servers, fails_calls=raft.stepper.fails_calls
+        )
 
     @cached_property
     def traits(self) -> AdapterTraits:
@@ -208,11 +212,11 @@ class AdapterGuide(RaftGuide):
 
     @cached_property
     def _answers_at_once(self) -> bool:
-        return self._raft.shows(answers_at_once)
+        return self._raft.probes.shows(answers_at_once)
 
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""
-        if name != "timer" or self._raft.facts.polls_queues or not self._answers_at_once:
+        if name != "timer" or self._raft.probes.facts.polls_queues or not self._answers_at_once:
             return True
         view = self.view(state)
         return (view.role == LEADER and view.has_uncommitted) or view.has_unapplied or random.random() < COSTLY_RATE
@@ -294,7 +298,7 @@ class AdapterGuide(RaftGuide):
         """Return the parts of recovery that cannot be checked, each with the reason."""
         off = {}
         has_split_votes = "split_votes" not in left_out(self._raft)
-        if has_split_votes and "clock" in self._features and self._raft.shows(may_have_pinned_timeouts):
+        if has_split_votes and "clock" in self._features and self._raft.probes.shows(may_have_pinned_timeouts):
             off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 
@@ -305,7 +309,7 @@ class AdapterGuide(RaftGuide):
         """
         if self.has_transfers(run) and self._giving_up is None and self._raft.stepper.timer is None:
             raise Inconclusive  # no event lets a leader give its transfer up
-        if "no_return" in self._raft.habits and self._adds_a_removed_server(run):
+        if "no_return" in self._raft.variant.habits and self._adds_a_removed_server(run):
             raise Inconclusive
         if demand != LEADERLESS or not run.used.get("changes") or self._can_elect(run):
             return False

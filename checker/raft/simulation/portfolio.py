@@ -244,7 +244,7 @@ class RaftPortfolio(RunPortfolio):
         suite += core
         untried = dict(untried_clauses(lambda plan: self._lack(plan) or needs.get(_subject(plan), "")))
         raft = self._space.system
-        if isinstance(raft, RaftAdapter) and raft.trial.is_whole and "vote" not in raft.trial.shown:
+        if isinstance(raft, RaftAdapter) and raft.probes.trial.is_whole and "vote" not in raft.probes.trial.shown:
             untried["votes that are cleared or lost, but not given again"] = f"`vote` {IN_SERVER}"
         return CoreCoverage(
             plans=core.total(),

@@ -130,7 +130,7 @@ class TimeCheck:
                 self._fail_over(leader)
             elif leader is not None:
                 self._lose_follower(leader, self._run.random.uniform(*ABSENCES[self._experiment]))
-            if "split_votes" not in left_out(self._raft) and self._raft.shows(has_equal_timeouts):
+            if "split_votes" not in left_out(self._raft) and self._raft.probes.shows(has_equal_timeouts):
                 self._split_votes()
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
@@ -287,7 +287,7 @@ class TimeCheck:
     def _checks_quorum(self, leader: int) -> bool:
         """With a commit quorum of its own, a leader may count half of an even number of voters as enough."""
         is_odd = len(self._guide.electorates(self._view(leader))[0]) % 2 == 1
-        return self._has("check_quorum") and ("own_commit_quorum" not in self._raft.habits or is_odd)
+        return self._has("check_quorum") and ("own_commit_quorum" not in self._raft.variant.habits or is_odd)
 
     def _has(self, feature: str) -> bool:
         return self._raft.settings.get(feature, [feature in self._raft.features])[0] is True

@@ -24,16 +24,17 @@ from checker.model.system import ActorId, EventKind, Local
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.timed_event import TimedEvent
 from checker.raft.adapter import RaftAdapter
-from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.facts import Facts
 from checker.raft.adapter.inference.guesses import shows_leader
 from checker.raft.adapter.inference.watching import UnknownServers
+from checker.raft.adapter.probes import Probes
 from checker.raft.adapter.programs import Conventions
 from checker.raft.adapter.rules import RULES
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.tick_lengths import election_ticks
 from checker.raft.adapter.timers import MOST_TICKS
 from checker.raft.adapter.trial import RaftRaised, Trial, TrialResult
+from checker.raft.adapter.variants import RaftVariant
 from checker.raft.features import ELAPSE
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
@@ -59,20 +60,56 @@ _EARLY_FAILURE: Final = Caveat(
 _MAJORITY: Final = "commit_on_majority"
 
 
-class UninferredRaft(RaftAdapter):
-    """The attribute `without_inference` of an adapter. `unlearnt` tells a report why it is used."""
+class _UninferredVariant(RaftVariant):
+    """The inference reads no message, and times the first campaign."""
 
-    GUIDE = f"{__name__}:ClockGuide"
-    unlearnt = "without_inference reads only the fields of server="
     timeout_s = 0.0  # until the first campaign, or else that of a follower
 
-    def _infer(self, by_clock: Callable[..., Any] | None = None) -> Conventions:
-        return super()._infer(partial(_ClockedServers, self))._replace(message=lambda _: None)
+    def infer(self, by_clock: Callable[..., Any] | None = None) -> Conventions:
+        return super().infer(partial(_ClockedServers, self))._replace(message=lambda _: None)
+
+    @cached_property
+    def enabled(self) -> frozenset[str]:
+        """Only the clock drives these runs, so they have it in any case."""
+        return super().enabled | {"clock"}
+
+    def tick_s(self) -> float:
+        """Return the length of an `elapse`. It is short, since it must end before the unknown timeout of an RPC."""
+        return max(0.001, round(self.timeout_s / TICKS_PER_TIMEOUT, 6))
+
+
+class _ClockProbes(Probes):
+    """These probes only let time pass."""
+
+    variant: _UninferredVariant
 
     @cached_property
     def facts(self) -> Facts:
         """The facts, without the probes for greetings."""
-        return self._unpinned.facts if self.arguments.is_pinned else Facts(self._stated_raft())
+        return super().facts if self.variant.arguments.is_pinned else Facts(self.stated_raft())
+
+    @property
+    def tick_s(self) -> float:
+        return self.variant.tick_s()
+
+    long_tick_s = tick_s
+
+    def validate(self) -> None:
+        """Refuse nothing if a server has ended the inference. The search shows that run."""
+        if not self.variant.conventions.has_failed:
+            super().validate()
+
+    def run_trial(self) -> TrialResult:
+        with FORWARD, closing(cast(LiveNodes, self.live(self.facts.original))) as nodes:
+            return _ClockTrial(self.facts.stepper, self.features, nodes).result()
+
+
+class UninferredRaft(RaftAdapter):
+    """The attribute `without_inference` of an adapter. `unlearnt` tells a report why it is used."""
+
+    GUIDE = f"{__name__}:ClockGuide"
+    VARIANT, PROBES = _UninferredVariant, _ClockProbes
+    unlearnt = "without_inference reads only the fields of server="
 
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
@@ -82,50 +119,26 @@ class UninferredRaft(RaftAdapter):
             evolve(kind, is_expected=False) if kind.name in ("timeout", "heartbeat") else kind for kind in kinds
         )
 
-    @cached_property
-    def _enabled(self) -> frozenset[str]:
-        """Only the clock drives these runs, so they have it in any case."""
-        return super()._enabled | {"clock"}
-
-    def _clock(self, length_s: Callable[[], float]) -> ServerClock | None:
-        return super()._clock(cast(UninferredRaft, self._original).tick_s)
-
-    def tick_s(self) -> float:
-        """Return the length of an `elapse`. It is short, since it must end before the unknown timeout of an RPC."""
-        return max(0.001, round(self.timeout_s / TICKS_PER_TIMEOUT, 6))
-
-    def _other_meanings(self) -> Mapping[str, str]:
-        return {}
-
     @property
     def _unchecked(self) -> set[str]:
-        return super()._unchecked | _NEED_MESSAGES | {_MAJORITY}.intersection(self.trial.doubts)
+        return super()._unchecked | _NEED_MESSAGES | {_MAJORITY}.intersection(self.probes.trial.doubts)
 
     @cached_property
     def properties(self) -> tuple[Property, ...]:
         """Raft's properties. If a server has ended the inference, the fields may be misread, so only errors count."""
-        return () if self._conventions.has_failed else super().properties
+        return () if self.variant.conventions.has_failed else super().properties
 
     @cached_property
     def rules(self) -> tuple[StepRule, ...]:
         """The rules that read no message, unless a server has ended the inference."""
-        return () if self._conventions.has_failed else super().rules
-
-    def validate(self) -> None:
-        """Refuse nothing if a server has ended the inference. The search shows that run."""
-        if not self._conventions.has_failed:
-            super().validate()
-
-    def _run_trial(self) -> TrialResult:
-        with FORWARD, closing(cast(LiveNodes, self.live(self.facts.original))) as nodes:
-            return _ClockTrial(self.stepper, self.features, nodes).result()
+        return () if self.variant.conventions.has_failed else super().rules
 
     def not_explored(self) -> str | None:
         """Also say what was not learnt, and what that costs."""
         cost = "only the clock drove these runs: no core plan or scenario ran, and no rule that reads messages"
         first = Caveat(f"{cost}. {cast(UninferredRaft, self._original).unlearnt}", CaveatKind.WEAKER_SEARCH)
-        doubts = (Caveat(text, CaveatKind.WEAKER_SEARCH) for text in self.trial.doubts.values())
-        failure = _EARLY_FAILURE if self._conventions.has_failed else None
+        doubts = (Caveat(text, CaveatKind.WEAKER_SEARCH) for text in self.probes.trial.doubts.values())
+        failure = _EARLY_FAILURE if self.variant.conventions.has_failed else None
         return join_caveats([failure, first, *doubts, super().not_explored()])
 
     def name_in_reports(self) -> str:
@@ -136,30 +149,30 @@ class UninferredRaft(RaftAdapter):
 class _ClockedServers(UnknownServers):
     """The servers of the inference. The others run at half the speed of the first one, so that it wins."""
 
-    def __init__(self, raft: UninferredRaft, *arguments: Any) -> None:
+    def __init__(self, variant: _UninferredVariant, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._raft, raft.timeout_s, self._may_poll = raft, 0.0, False
+        self._variant, variant.timeout_s, self._may_poll = variant, 0.0, False
         self.is_bootstrapped, self._has_beaten = shows_leader(self.history[0]), False
 
     def pass_time(self, actor: ActorId, kind: str, number: int) -> bool:
-        raft, known = self._raft, len(self.messages)
+        variant, known = self._variant, len(self.messages)
         if not (self.has_new_term or self._has_beaten):  # until then, each tick is longer than the last
-            raft.timeout_s = min(LONGEST_TIMEOUT_S, raft.timeout_s + raft.tick_s())
+            variant.timeout_s = min(LONGEST_TIMEOUT_S, variant.timeout_s + variant.tick_s())
         for place, other in enumerate(self.system.actors if number % 2 else [actor]):
-            self._elapse(place, raft.tick_s()) if kind == TIMER else super().pass_time(other, kind, number)
+            self._elapse(place, variant.tick_s()) if kind == TIMER else super().pass_time(other, kind, number)
         self._has_beaten |= self.is_bootstrapped and len(self.messages) > known
         return True
 
     def time_follower(self) -> None:
         """Take the silence of a follower as the timeout, if the first server has led or campaigned at once."""
-        raft, known, first_s = self._raft, len(self.messages), self._raft.timeout_s
+        variant, known, first_s = self._variant, len(self.messages), self._variant.timeout_s
         if self.is_bootstrapped or first_s < SHORTEST_TIMEOUT_S:
-            raft.timeout_s = 0.0
-            while len(self.messages) == known and raft.timeout_s < 2 * LONGEST_TIMEOUT_S:  # it may sleep through one
-                raft.timeout_s += raft.tick_s()
-                self._elapse(1, raft.tick_s())
+            variant.timeout_s = 0.0
+            while len(self.messages) == known and variant.timeout_s < 2 * LONGEST_TIMEOUT_S:  # it may sleep through one
+                variant.timeout_s += variant.tick_s()
+                self._elapse(1, variant.tick_s())
             if len(self.messages) == known:  # a run will show that bug
-                raft.timeout_s = max(first_s, SHORTEST_TIMEOUT_S)
+                variant.timeout_s = max(first_s, SHORTEST_TIMEOUT_S)
 
     def _elapse(self, place: int, left_s: float) -> None:
         for _ in range(MOST_TICKS):
@@ -272,7 +285,7 @@ class ClockGuide(AdapterGuide):
 
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand that all members commit a new entry."""
-        if not self._raft.trial.is_whole:  # it has not timed the election timeout
+        if not self._raft.probes.trial.is_whole:  # it has not timed the election timeout
             raise Inconclusive
         timeouts = HASTY_TIMEOUTS if is_hasty else CALM_TIMEOUTS
         return _ClockRecovery(self, run, ending, timeouts, election_ticks(self._raft)).problem()

@@ -121,7 +121,7 @@ class AdaptedCluster(RaftCluster):
         system = self.system.system
         if isinstance(system, ObjectSystem) and system.runner.has_waiting_code:
             self._nodes.fails_any_call, self._spares_replays = False, True
-            self.control.expires_voters = not self.system.shows(votes_at_once)
+            self.control.expires_voters = not self.system.probes.shows(votes_at_once)
 
     def depose_founder(self) -> None:
         """Make all servers followers, as the suite expects, if one leads from its start. A lone voter may lead on.

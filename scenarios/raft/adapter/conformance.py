@@ -116,7 +116,7 @@ def _execute(config: SimulationConfig, name: str, size: int) -> tuple[InstanceRe
     ignored = ({one.name for one in raft.properties} - config.properties.names | config.ignored) - {RECOVERS}
     added = tuple(one for one in config.properties.checked if config.is_user_property(one.name))
     for instance in instances:
-        settings = tuple(pair for pair in instance.header.settings if pair[0] not in raft.chosen_settings)
+        settings = tuple(pair for pair in instance.header.settings if pair[0] not in raft.arguments.chosen_settings)
         header = evolve(instance.header, settings=settings, network=config.space.network, tags=(CONFORMANCE_TAG,))
         own = evolve(instance, header=header, ignored=tuple(sorted(ignored)))
         overrides = Overrides(system=system, properties=added, ends_early=True)

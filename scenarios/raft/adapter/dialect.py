@@ -58,7 +58,7 @@ class AdaptedRaft(RaftDialect):
         """Choose the settings that meet *needs*, unless the header has chosen others."""
         assert isinstance(system, RaftAdapter)
         wanted = required_settings(
-            system.settings, system.habits, needs, len(system.actors), fails_calls=system.stepper.fails_calls
+            system.settings, system.variant.habits, needs, len(system.actors), fails_calls=system.stepper.fails_calls
         )
         for option, text in header.options:
             if option not in SWITCHES or text not in ("on", "off"):
@@ -67,7 +67,7 @@ class AdaptedRaft(RaftDialect):
             wanted[option] = text == "on"
         wanted = {feature: True for feature in SWITCHES.values() if feature in needs} | wanted
         for name, value in wanted.items():
-            if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
+            if name not in system.arguments.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
                 system = system.with_settings({name: value})
                 header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
         super().__init__(system, header, needs)
@@ -109,7 +109,7 @@ class AdaptedRaft(RaftDialect):
         known += ORIGINAL_VERBS & {*own.verbs, "elect", "timeout", "heartbeat", "tick", "await"}
         known += ["elapse"] * ("clock" in system.features)
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
-        built = {*system.features, *BEHAVIOURS, *system.habits, "unsynced", "commit_index"}
+        built = {*system.features, *BEHAVIOURS, *system.variant.habits, "unsynced", "commit_index"}
         built |= {"linearizable_reads"} if "reads" in built else set()
         built |= {"check_quorum"} if any(value is True for value in system.settings.get("check_quorum", ())) else set()
         return evolve(
@@ -141,7 +141,7 @@ class AdaptedRaft(RaftDialect):
 
     @property
     def write_kinds(self) -> Sequence[str]:
-        return write_kinds(self.system.background_kinds)
+        return write_kinds(self.system.probes.background_kinds)
 
     @property
     def write_fault_class(self) -> type[WriteFault]:
@@ -156,53 +156,56 @@ class AdaptedRaft(RaftDialect):
                 way_out = "let {peers:...} in the command line, or files=, give the program a cluster of any size"
             return OtherSize.of(reason, way_out) if mode == "sim" else reason
         needs = {*self.needs, *["single_server"] * (len(self.actors) == 1)}
-        needs -= {"newcomers"} if self.system.chosen_settings.get(OUTSIDERS) else set()
-        for habit in self.system.habits:
+        chosen = self.system.arguments.chosen_settings
+        needs -= {"newcomers"} if chosen.get(OUTSIDERS) else set()
+        for habit in self.system.variant.habits:
             if HABITS[habit].usual in needs:
                 return f"the adapter has the deviation {habit}"
-        if self.header.tries_each_setting and OUTSIDERS in self.system.chosen_settings and OUTSIDERS not in needs:
+        if self.header.tries_each_setting and OUTSIDERS in chosen and OUTSIDERS not in needs:
             return "its servers all begin as voters"
         return self._unmet(needs)
 
     def _unmet(self, needs: Collection[str]) -> str | None:
         """Return why the behaviour or the settings of the servers do not meet one of *needs*, or None."""
-        if "slow_disks" in needs and not self.system.shows(writes_in_background):
+        probes, chosen = self.system.probes, self.system.arguments.chosen_settings
+        if "slow_disks" in needs and not probes.shows(writes_in_background):
             return UnmetRequirement.of("and this system writes nothing in the background", "slow_disks")
         for feature in "check_quorum", "forwarding":
-            if feature in needs and self.system.chosen_settings.get(feature) is False:
+            if feature in needs and chosen.get(feature) is False:
                 return UnmetRequirement.of("which a setting has turned off", feature)
         for option, text in self.header.options:
-            if self.system.chosen_settings.get(option, SWITCHES[option] in self.system.features) != (text == "on"):
+            if chosen.get(option, SWITCHES[option] in self.system.features) != (text == "on"):
                 return UnmetRequirement.of("and this system has no such setting", f"{option}={text}")
-        if "confirmed_reads" in needs and self.system.behaviour.has_lease:
+        if "confirmed_reads" in needs and probes.behaviour.has_lease:
             return UnmetRequirement.of("and this leader answers a read without asking anybody", "confirmed_reads")
-        if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):
+        if "sent_snapshots" in needs and not probes.shows(sends_snapshots):
             return UnmetRequirement.of("and this leader still has the entries that it has compacted", "sent_snapshots")
-        if "failing_calls" in needs and not self.system.shows(awaits_responses):
+        if "failing_calls" in needs and not probes.shows(awaits_responses):
             return UnmetRequirement.of("and this leader waits for no response to what it writes", "failing_calls")
-        if "forgetting" in needs and not self.system.behaviour.forgets:
+        if "forgetting" in needs and not probes.behaviour.forgets:
             return UnmetRequirement.of("and no event lets a follower forget its leader within its term", "forgetting")
         if "clock" in needs and (reason := why_untimed(self.system)):
             return UnmetRequirement.of(f"and {reason}", "clock")
-        if "ticks" in needs and self.system.ticker is None:
+        if "ticks" in needs and probes.ticker is None:
             return UnmetRequirement.of("and no event of this system lets a part of an election timeout pass", "ticks")
         return None
 
     def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
         """A `Heartbeat` is an AppendEntries without entries only if the Raft has no type of its own for it."""
-        if wanted.startswith("Heartbeat") and any("heartbeat" in kind.lower() for kind in self.system.trial.types):
+        probes = self.system.probes
+        if wanted.startswith("Heartbeat") and any("heartbeat" in kind.lower() for kind in probes.trial.types):
             return self.message_type(message) == wanted
         return super().is_of_type(message, text, wanted)
 
     def is_background(self, kind: str) -> bool:
-        return kind in self.system.background_kinds
+        return kind in self.system.probes.background_kinds
 
     def doubts(self, cluster: Any) -> Iterator[str]:
         control = cluster.control
         blocking = [] if control.ends_connects else control.blocking_connects(control.servers)
         for name, peer in ((cluster.names[server], cluster.names[other]) for server, other in blocking):
             yield f"{name} sends nothing while it connects to {peer}; `disconnect {name} {peer}` refuses that attempt"
-        for feature, doubt in self.system.trial.doubts.items():
+        for feature, doubt in self.system.probes.trial.doubts.items():
             if feature in self.needs:
                 yield f"the adapter may be the cause; in a run without faults, {doubt}"
 
@@ -242,7 +245,7 @@ class AdaptedRaft(RaftDialect):
         if not is_conformance(run.instance.id, self.header):
             return ""
         was_busy = [(one.check, one.step) for one in run.failures] == [("action", run.cluster.busy_in_step)]
-        if was_busy and not self.system.shows(overlaps_commands):
+        if was_busy and not self.system.probes.shows(overlaps_commands):
             return "requires a leader that takes a command while another one is pending"
         if run.cluster.has_founder:
             return "requires servers that begin as followers, or that replace the leader with which they begin"
@@ -250,7 +253,7 @@ class AdaptedRaft(RaftDialect):
             return "requires a link that works in one direction, where these servers cannot open their connection"
         if run.cluster.control.has_lost_delayed_message:
             return "requires a slow link, and these servers send nothing behind a pending connect"
-        if {one.check for one in run.failures} == {"hold"} and self.system.facts.asks_in_turn:
+        if {one.check for one in run.failures} == {"hold"} and self.system.probes.facts.asks_in_turn:
             return "requires a message that these servers have not sent yet, since they call one peer after the other"
         return ""
 

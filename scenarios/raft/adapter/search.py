@@ -90,7 +90,7 @@ class AdaptedPlan(RaftPlan):
                 self.run.note_untested(VARIED_REPETITION, option)
         if self.write_count:
             self._refuse_application_state()
-        free = cast(RaftAdapter, self.run.setup.system).background_kinds
+        free = cast(RaftAdapter, self.run.setup.system).probes.background_kinds
         self.local |= {
             (kind, name) for kind in free for name in self.run.cluster.names if self.run.cluster.is_running(name)
         }

@@ -34,7 +34,7 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
 
 def pass_time(run: AdaptedRun, statement: raft.PassTime) -> None:
     """Let followers tick, if the adapter has an event for it."""
-    if run.cluster.system.ticker is None:
+    if run.cluster.system.probes.ticker is None:
         raise ActionError("no event of this Raft lets a part of an election timeout pass; write `requires: ticks`")
     any_raft.pass_time(run, statement)
 
@@ -81,7 +81,7 @@ def disk(run: AdaptedRun, statement: raft.Disk) -> None:
 
 def _hold_state_machine(run: AdaptedRun, statement: raft.Disk) -> None:
     cluster, resolver = run.cluster, run.resolver(statement)
-    if APPLY not in cluster.system.background_kinds:
+    if APPLY not in cluster.system.probes.background_kinds:
         raise ActionError(f"this Raft has no background event {APPLY}; write `requires: slow_apply`")
     for name in resolver.servers(statement.servers):
         work = cluster.indexes[name], APPLY

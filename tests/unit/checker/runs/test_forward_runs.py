@@ -116,7 +116,7 @@ def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
     # The clock stands still, or a busy machine would end the shrinking before it reaches the settings.
     found = check(raft, properties=raft.properties, strategy=strategy, clock=lambda: 0.0).violations[0]
 
-    assert found.space.system.chosen_settings == {"careless": True}
+    assert found.space.system.arguments.chosen_settings == {"careless": True}
     assert found.trace.about["settings"] == "careless=True"
 
 
@@ -560,5 +560,5 @@ def test_a_raft_that_works_on_its_timer_recovers():
 
     report = search(raft, runs=6)
 
-    assert raft.background_kinds == ("timer",)
+    assert raft.probes.background_kinds == ("timer",)
     assert (passes_so_far(report), report.sampling.recoveries > 0, report.events["timer"] > 0) == (True, True, True)

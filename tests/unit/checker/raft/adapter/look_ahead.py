@@ -21,7 +21,7 @@ def compare_with_look_ahead(told, asked, kinds, *, seed, steps):
         if server.is_up:
             answers.add(is_pending := told.stepper.is_election_pending(server))
             assert is_pending == bool(as_steps(asked.step(name, server, Local("timeout"))))
-            assert told.ticker.pass_time(name, server) == asked.ticker.pass_time(name, server)
+            assert told.probes.ticker.pass_time(name, server) == asked.probes.ticker.pass_time(name, server)
             if asked.stepper.timer is not None:
                 assert told.stepper.step(name, server, Local("expire")) == asked.stepper.step(
                     name, server, Local("expire")

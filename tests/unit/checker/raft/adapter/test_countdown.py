@@ -39,8 +39,8 @@ def test_a_countdown_gives_the_steps_of_looking_ahead():
 def test_a_live_server_with_a_countdown_takes_each_tick_once(kind, handled):
     raft = adapt(small_raft.ticks_left)
     raft.validate()
-    assert raft.ticker
-    assert raft.facts.patience
+    assert raft.probes.ticker
+    assert raft.probes.facts.patience
     run = Run.of(raft)
     handled.clear()
 
@@ -66,7 +66,7 @@ def test_validation_refuses_a_wrong_countdown(ticks_left, error):
 
 def test_no_timer_is_tried_while_the_thread_of_the_election_timer_is_held(handled):
     raft = threaded_raft.raft
-    assert raft.facts.election_timer == "Server.stand"
+    assert raft.probes.facts.election_timer == "Server.stand"
     held = next(step for step in raft.step("s1", raft.initial("s1"), Local("timeout")) if HELD in step.choice)
     nodes = shared_nodes(raft)
     server = nodes.step(0, "s1", nodes.begin(0)["s1"], Local("timeout"), held.choice).state

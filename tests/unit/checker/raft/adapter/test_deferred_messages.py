@@ -25,7 +25,9 @@ def test_a_stale_request_is_not_blamed_for_the_entry_or_the_commit_of_a_deferred
     for name in "s3", "s1":
         cluster.take(name, "timeout")
         cluster.settle()
-    stale = next(one.event for one in cluster.run.arrived if raft.read_message(one.message).type == "AppendEntries")
+    stale = next(
+        one.event for one in cluster.run.arrived if raft.stepper.reader.message(one.message).type == "AppendEntries"
+    )
     command = raft.step("s1", cluster.server("s1"), Local("command"))
 
     follower = raft.step("s2", cluster.server("s2"), Deliver("s1", command.sends[0].message)).state

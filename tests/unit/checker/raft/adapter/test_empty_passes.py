@@ -44,7 +44,7 @@ def test_background_work_that_writes_nothing_is_no_slow_disk():
         adapt(Options(async_storage=True)),
     )
 
-    assert [raft.shows(writes_in_background) for raft in (applying, writing)] == [False, True]
+    assert [raft.probes.shows(writes_in_background) for raft in (applying, writing)] == [False, True]
 
 
 class KeepsCompactedEntries(Server):
@@ -61,7 +61,7 @@ def test_a_file_about_sent_snapshots_is_skipped_if_the_leader_still_has_the_entr
     raft = with_events(KeepsCompactedEntries, "compact", fields=KeepsCompactedEntries.fields, features=["snapshots"])
 
     assert result_of(raft, "snapshots/lost_snapshot").reason.startswith("requires sent_snapshots")
-    assert adapt(Options(snapshots=True)).shows(sends_snapshots)
+    assert adapt(Options(snapshots=True)).probes.shows(sends_snapshots)
 
 
 class CompactsWithItsOwnTerm(KeepsCompactedEntries):
@@ -239,7 +239,7 @@ def test_a_file_with_two_open_commands_is_skipped_if_the_leader_takes_one_at_a_t
 def test_timers_may_have_work_if_the_trial_has_ended_too_early_to_see_it():
     rafts = with_events(Server), with_events(TakesOneCommandOnly, trial=False)
 
-    assert [raft.background_kinds for raft in rafts] == [(), ("timer",)]
+    assert [raft.probes.background_kinds for raft in rafts] == [(), ("timer",)]
 
 
 class ListensBeforeItAsks(Server):

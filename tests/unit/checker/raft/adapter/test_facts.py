@@ -11,13 +11,13 @@ class RaisesAsLeader(Server):
 
 
 def test_facts_have_all_that_a_stepper_reads():
-    facts = RaftAdapter(cluster, server=server).facts
+    facts = RaftAdapter(cluster, server=server).probes.facts
 
     assert [name for name in KnownFacts.__annotations__ if not hasattr(facts, name)] == []
 
 
 def test_an_assumption_stays_with_its_own_stepper():
-    facts = RaftAdapter(cluster, server=server).facts
+    facts = RaftAdapter(cluster, server=server).probes.facts
 
     assumed = facts.assuming(asks_in_turn=True).stepper
 
@@ -26,7 +26,7 @@ def test_an_assumption_stays_with_its_own_stepper():
 
 
 def test_a_probe_that_raises_has_its_default_and_is_named():
-    facts = RaftAdapter(lambda names: cluster(names, RaisesAsLeader), server=server).facts
+    facts = RaftAdapter(lambda names: cluster(names, RaisesAsLeader), server=server).probes.facts
 
     assert not facts.queues_commands
     assert "the probe queues_commands raised KeyError" in str(facts)

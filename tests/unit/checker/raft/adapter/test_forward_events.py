@@ -181,7 +181,7 @@ def test_a_probe_runs_live_and_agrees_with_saved_states(name, on_asyncio, monkey
     probe, stepper = getattr(trial, name), on_asyncio.stepper
     saved_steps = spy(monkeypatch, ObjectSystem, "step")
 
-    live = on_asyncio.shows(probe)
+    live = on_asyncio.probes.shows(probe)
 
     assert not saved_steps
     monkeypatch.setattr(stepper, "make_live", None)
@@ -225,7 +225,7 @@ def test_a_repeated_preemptible_event_does_not_replay_each_of_its_timers(polling
 
         polling.step("s3", polling.initial("s3"), Local("preemptible timeout"))
 
-    assert 2 * len(starts) < polling.facts.timers_to_campaign
+    assert 2 * len(starts) < polling.probes.facts.timers_to_campaign
 
 
 @pytest.mark.parametrize("is_restricted", [False, True])

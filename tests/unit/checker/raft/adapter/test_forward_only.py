@@ -132,7 +132,7 @@ def test_a_poller_that_tells_its_work_replays_less(monkeypatch):
     assert 2 * replays_in_a_walk(telling, monkeypatch, kinds) < replays_in_a_walk(
         adapt(PollsItsInbox), monkeypatch, kinds
     )
-    assert telling.background_kinds == ("timer",)
+    assert telling.probes.background_kinds == ("timer",)
 
 
 def test_an_exception_in_has_timer_work_names_the_argument():
@@ -147,7 +147,7 @@ def test_only_the_steps_that_a_look_ahead_discards_are_marked_as_ignored():
             for event in map(Local, ("timeout", "heartbeat", "command")):
                 steps = as_steps(busy.step(name, server, event))
                 effective = tuple(step for step in steps if EVENT_IGNORED not in step.marks)
-                assert effective == busy.facts.original.step(name, server, event)
+                assert effective == busy.probes.facts.original.step(name, server, event)
                 ignored |= {event.kind} if effective != steps else set()
     assert ignored == {"timeout", "command"}
 

@@ -74,7 +74,7 @@ def test_validation_on_live_nodes_learns_the_same_as_on_saved_states(program):
 
 @pytest.mark.parametrize(("program", "name"), [(threaded_raft.Server, "Server.stand"), (ChecksAFlag, None)])
 def test_only_a_callback_that_always_campaigns_is_the_election_timer(program, name):
-    assert adapt(threaded_raft, program).facts.election_timer == name
+    assert adapt(threaded_raft, program).probes.facts.election_timer == name
 
 
 def test_running_threads_give_the_trace_of_replays_with_far_fewer_events(result_of, monkeypatch):

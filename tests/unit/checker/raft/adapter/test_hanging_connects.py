@@ -173,7 +173,7 @@ class ConnectsTwice(ConnectsInTurn):
 def test_recovery_ends_each_blocking_connect_to_a_server_that_is_gone(program):
     raft = socket_rafts.adapt(program, "tcp")
     run = Run.of(raft, network="tcp")
-    scheduler = RunScheduler(run, raft.background_kinds, gone=[0])
+    scheduler = RunScheduler(run, raft.probes.background_kinds, gone=[0])
 
     with closing(run.nodes):
         assert run.fire(0, "crash") and scheduler.settle() and run.fire(1, "timeout") and scheduler.settle()

@@ -103,9 +103,9 @@ def test_a_ticked_server_wakes_from_a_sleep_in_its_work(result_of):
 def test_a_leader_takes_a_request_only_after_its_call_has_ended():
     raft = adapt("Blocking")
     run = Run.of(raft, network="tcp")
-    scheduler = RunScheduler(run, raft.background_kinds)
+    scheduler = RunScheduler(run, raft.probes.background_kinds)
     assert run.fire(0, "timeout") and scheduler.settle()
-    scheduler = RunScheduler(run, raft.background_kinds, gone=[2])
+    scheduler = RunScheduler(run, raft.probes.background_kinds, gone=[2])
     assert run.fire(2, "crash") and run.fire(0, "heartbeat") and scheduler.settle()
 
     taken = run.fire(0, "command"), scheduler.request(0, "command")

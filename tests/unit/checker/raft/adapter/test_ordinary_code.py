@@ -301,4 +301,4 @@ def test_the_smoke_test_accepts_a_follower_that_stores_only_at_its_tick():
     def servers(names):
         return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
 
-    assert RaftAdapter(servers, server=server, servers=3).trial.is_whole
+    assert RaftAdapter(servers, server=server, servers=3).probes.trial.is_whole

@@ -50,7 +50,7 @@ def adapt(program):
 
 @pytest.mark.parametrize(("program", "ticks"), [(Sticky, 3), (NeverForgets, small_raft.ELECTION_TICKS - 1)])
 def test_the_probe_finds_the_ticks_of_the_lease_and_stays_below_the_timeout(program, ticks):
-    assert adapt(program).facts.timers_to_forget == ticks
+    assert adapt(program).probes.facts.timers_to_forget == ticks
 
 
 @pytest.mark.parametrize("live", [True, False])

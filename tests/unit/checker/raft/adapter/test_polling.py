@@ -43,8 +43,8 @@ def count_calls(monkeypatch, kind, name):
 def test_a_raft_whose_sender_threads_poll_passes_validation(style):
     adapt(style).validate()
 
-    assert adapt(style).trial.is_whole
-    assert adapt(style).facts.polls_queues == (style != "deque")
+    assert adapt(style).probes.trial.is_whole
+    assert adapt(style).probes.facts.polls_queues == (style != "deque")
 
 
 @pytest.mark.parametrize("style", ["inbox", "deque"])
@@ -53,7 +53,7 @@ def test_a_candidate_polls_the_message_that_makes_it_concede(style):
     run = Run.of(raft)
     with closing(run.nodes), PREEMPTION.only_if(False):
         assert run.fire(0, "timeout") and run.fire(2, "timeout")
-        RunScheduler(run, raft.background_kinds).settle()
+        RunScheduler(run, raft.probes.background_kinds).settle()
 
         assert sorted((one.role, one.term) for one in run.states) == [("follower", 1), ("follower", 1), ("leader", 1)]
 
@@ -68,7 +68,7 @@ def run():
 
 def elect(run):
     run.fire(0, "timeout")
-    RunScheduler(run, adapt("connections").background_kinds).settle()
+    RunScheduler(run, adapt("connections").probes.background_kinds).settle()
 
 
 def test_only_the_timers_with_queued_work_fire_so_none_is_undone(run, monkeypatch):
@@ -124,10 +124,10 @@ def test_inference_takes_no_step_on_a_saved_state(monkeypatch):
 
 
 def test_inference_on_saved_states_has_the_same_result(monkeypatch):
-    live = adapt("streams")._conventions.reasons
+    live = adapt("streams").variant.conventions.reasons
     monkeypatch.setattr(ObjectSystem, "live", lambda _system: None)
 
-    assert adapt.__wrapped__("streams")._conventions.reasons == live
+    assert adapt.__wrapped__("streams").variant.conventions.reasons == live
 
 
 def test_a_larger_cluster_counts_its_polls_on_a_live_node():
@@ -140,7 +140,7 @@ def test_a_larger_cluster_counts_its_polls_on_a_live_node():
 
 
 def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkeypatch):
-    polls = adapt("connections").facts.timers_to_campaign
+    polls = adapt("connections").probes.facts.timers_to_campaign
     monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", polls - 1)
 
     assert not AdapterGuide(adapt("connections")).has_exhaustive_part

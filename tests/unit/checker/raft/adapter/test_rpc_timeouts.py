@@ -215,7 +215,7 @@ def test_an_rpc_timeout_may_be_as_long_as_the_sleep_after_it():
     class Patient(TaskPerFollower):
         timeout_s = 0.2
 
-    assert adapt(Patient).facts.rpc_timeout_ms == 200
+    assert adapt(Patient).probes.facts.rpc_timeout_ms == 200
 
 
 class CallsInTurn(TaskPerFollower):
@@ -236,7 +236,7 @@ def probed(facts):
 @pytest.mark.parametrize("servers", [2, 3, 5])
 @pytest.mark.parametrize("program", [TaskPerFollower, ThreadPerFollower, PollsForEachFollower, CallsInTurn])
 def test_shared_probes_on_live_nodes_agree_with_those_on_saved_states(program, servers):
-    fast, other = (adapt(program).with_servers(servers).facts for _ in range(2))
+    fast, other = (adapt(program).with_servers(servers).probes.facts for _ in range(2))
     slow = Facts(evolve(other.stated, make_live=None))
 
     assert probed(fast) == probed(slow)
@@ -251,5 +251,5 @@ def test_larger_clusters_run_no_probe_of_their_own(monkeypatch):
         lambda one, *given, live: sizes.append(len(one.names)) or real(one, *given, live),
     )
 
-    assert {raft.with_servers(size).facts.rpc_timeout_ms for size in (5, 4, 3)} == {30}
+    assert {raft.with_servers(size).probes.facts.rpc_timeout_ms for size in (5, 4, 3)} == {30}
     assert sizes == [3]

@@ -313,7 +313,7 @@ def test_a_report_lists_a_habit_and_the_properties_that_it_turns_off():
 
 
 def test_a_heartbeat_does_not_end_the_wait_for_a_follower_that_is_called_in_turn():
-    assert [raft.facts.beats_in_turn for raft in (unusual_rafts.asks_in_turn, small_raft.raft)] == [True, False]
+    assert [raft.probes.facts.beats_in_turn for raft in (unusual_rafts.asks_in_turn, small_raft.raft)] == [True, False]
 
 
 def test_a_timeout_ends_with_the_victory():

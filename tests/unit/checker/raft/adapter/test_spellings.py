@@ -122,7 +122,9 @@ def test_an_adapter_whose_votes_have_grant_reads_no_further_spelling():
 
     raft.validate()
 
-    assert raft.read_message({"type": "append_reply", "term": 1, "grant": True, "match_index": 4}).index is None
+    assert (
+        raft.stepper.reader.message({"type": "append_reply", "term": 1, "grant": True, "match_index": 4}).index is None
+    )
 
 
 @pytest.mark.parametrize("program", [ordinary_rafts.SendsDataclasses, ordinary_rafts.SendsJson])

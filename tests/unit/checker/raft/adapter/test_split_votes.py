@@ -134,13 +134,13 @@ def test_equal_election_timeouts_fail_the_recovery_check(program):
 
 @pytest.mark.parametrize("spread", [equal_beside_a_random_id, equally_seeded])
 def test_random_numbers_that_separate_no_timeouts_are_no_excuse(spread):
-    assert adapt(Counts, spread).shows(has_equal_timeouts)
+    assert adapt(Counts, spread).probes.shows(has_equal_timeouts)
 
 
 @pytest.mark.parametrize("spread", [by_name, drawn_once, drawn_by_candidates])
 @pytest.mark.parametrize("program", [Counts, Polls, CallsLater, Sleeps])
 def test_timeouts_may_differ_in_any_way_and_by_less_than_a_tick(program, spread):
-    assert not adapt(program, spread).shows(has_equal_timeouts)
+    assert not adapt(program, spread).probes.shows(has_equal_timeouts)
 
 
 def test_equal_timeouts_pass_without_the_demand():

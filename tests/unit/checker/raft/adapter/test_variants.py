@@ -32,12 +32,12 @@ def changed(changes):
 def test_each_order_of_changes_gives_the_same_adapter():
     (variant,) = {changed(order) for order in permutations(CHANGES)}
 
-    assert (len(variant.actors), variant.chosen_settings) == (5, {"batch": 2})
+    assert (len(variant.actors), variant.arguments.chosen_settings) == (5, {"batch": 2})
     assert left_out(variant) - left_out(raft) == {"promises", "availability"}
 
 
 def test_a_change_that_is_undone_gives_the_first_adapter():
-    assert changed(CHANGES[:2]).with_servers(3).without_settings("batch") is raft
+    assert raft.with_arguments(changed(CHANGES[:2]).arguments.with_servers(3).without_settings("batch")) is raft
 
 
 @pytest.mark.parametrize("count", range(len(CHANGES) + 1))

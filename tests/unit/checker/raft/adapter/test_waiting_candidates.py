@@ -135,7 +135,7 @@ def test_the_rpcs_of_a_program_that_polls_time_out(result_of, play, tmp_path, mo
 
     without_majority = play(raft, "campaign s2", "campaign s1", "exchange s1 s2 until s1 is leader")
 
-    assert raft.facts.stated.has_timer_work is not None
+    assert raft.probes.facts.stated.has_timer_work is not None
     assert "s1 is candidate" in without_majority.failure_texts()[0]
     assert_passes(play(raft, "campaign s1", "exchange s1 s2 until s1 is leader", "expect s1.term == 1"))
     assert_passes(result_of(raft, "persistence/vote_survives"))
@@ -145,7 +145,7 @@ def test_a_campaign_that_begins_with_connects_is_no_greeting(play):
     raft = adapt(ChecksItsPort)
 
     assert_passes(play(raft, "elect s1", "expect all.term <= 1"))
-    assert raft.facts.timed_greetings
+    assert raft.probes.facts.timed_greetings
 
 
 def test_an_election_ends_the_rpcs_that_keep_the_voters_from_answering(play):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from checker.raft.adapter.wire import values_in
+from checker.raft.adapter.reading.wire import values_in
 
 
 @pytest.mark.parametrize("checksum", [b"\x18mO[", b'\x18{"O', b'["{"', b"\x18mOO"])

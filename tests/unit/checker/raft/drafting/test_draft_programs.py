@@ -66,7 +66,7 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
     code, output, errors = call("draft", *(f"node.py {port} 81 85 82" for port in (81, 85, 82)))
     exec(output, names := {})
 
-    inferred = "\n".join(names["raft"]._conventions.reasons)
+    inferred = "\n".join(names["raft"].variant.conventions.reasons)
     assert code == 0 and "start_wait_s=2.001" in inferred and "has_timer_work=" in inferred, errors + inferred
     assert '{"81": "s1", "85": "s2", "82": "s3"}[' in inferred
 

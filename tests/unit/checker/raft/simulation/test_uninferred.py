@@ -273,7 +273,7 @@ def test_a_raft_that_polls_over_a_thousand_times_before_its_election_starts(call
 
     raft.validate()
 
-    assert raft.trial.is_whole
+    assert raft.probes.trial.is_whole
 
 
 def test_the_network_is_tcp_although_the_inference_has_failed(call):

@@ -90,7 +90,7 @@ def test_the_explorer_takes_the_settings_of_the_flag():
 
     session = explorer.tree.position(explorer.tree.place_of(None)).session
 
-    assert session.setup.system.chosen_settings == {"checks": True, "votes": "once"}
+    assert session.setup.system.arguments.chosen_settings == {"checks": True, "votes": "once"}
 
 
 @pytest.mark.parametrize(

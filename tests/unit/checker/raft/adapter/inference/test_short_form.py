@@ -170,7 +170,7 @@ STICKY = [("if term > self.term:", f"{IGNORES}\n        if term > self.term:")]
 def test_time_passes_at_voters_only_if_they_need_it(run, edits, is_eager):
     code, text = run("portable/commit/committed_entry_outlives_its_leader", edits=edits)
 
-    assert (code, runpy.run_path("form.py")["raft"].shows(votes_at_once)) == (0, is_eager), text
+    assert (code, runpy.run_path("form.py")["raft"].probes.shows(votes_at_once)) == (0, is_eager), text
 
 
 def test_the_suite_takes_few_snapshots_of_a_program(run, monkeypatch):
@@ -258,4 +258,4 @@ def test_a_vote_is_read_that_only_a_voter_shows_until_its_first_heartbeat(run):
     code, text = run(edits=[omits_its_own, clears], server=fields)
 
     assert code != 2, text
-    assert any("vote is read as" in reason for reason in runpy.run_path("form.py")["raft"]._conventions.reasons)
+    assert any("vote is read as" in reason for reason in runpy.run_path("form.py")["raft"].variant.conventions.reasons)
