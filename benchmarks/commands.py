@@ -116,7 +116,7 @@ def _log_of_follower(count: int) -> Iterator[dict[str, object]]:
         yield {"server": "s2", "event": to_plain(MessageReceived(message)), "state": {"term": 1}}
 
 
-class Column:
+class TimedColumn:
     """Runs commands with the raftframe that *python* imports. If it *is_cold*, they find no compiled kernels."""
 
     def __init__(self, title: str, python: str, folder: Path, *, is_cold: bool = False) -> None:
@@ -149,7 +149,7 @@ class Column:
         return usage.ru_utime + usage.ru_stime, process.returncode
 
 
-def measure_row(row: Row, columns: list[Column], rounds: int, *, warms_up: bool) -> list[str]:
+def measure_row(row: Row, columns: list[TimedColumn], rounds: int, *, warms_up: bool) -> list[str]:
     """Return the cells of *row*. A command that has no verdict shows its exit code."""
     for column in columns if warms_up else ():
         column.measure(row, warms_up=True)
@@ -173,9 +173,9 @@ def main() -> None:
     rows = [row for row in ROWS if row.command in (given.commands or [row.command])]
     with TemporaryDirectory() as name:
         write_inputs(folder := Path(name))
-        columns = [Column("CPU s", sys.executable, folder)]
-        columns += [Column("empty cache", sys.executable, folder, is_cold=True)] if given.cold else []
-        columns += [Column("beside", str(Path(given.beside).absolute()), folder)] if given.beside else []
+        columns = [TimedColumn("CPU s", sys.executable, folder)]
+        columns += [TimedColumn("empty cache", sys.executable, folder, is_cold=True)] if given.cold else []
+        columns += [TimedColumn("beside", str(Path(given.beside).absolute()), folder)] if given.beside else []
         cells = [measure_row(row, columns, given.rounds, warms_up=not given.no_warm_up) for row in rows]
     print(table(["command", "input", *(column.title for column in columns)], sorted(cells, key=lambda row: row[0])))
 

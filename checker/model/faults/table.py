@@ -31,7 +31,7 @@ RAFT, SERVICE, NODES = "a Raft", "a service", "any system"
 
 
 class Draw(Enum):
-    """How a random run decides whether it spends the budget of a fault."""
+    """The way in which a random run decides whether it spends the budget of a fault."""
 
     BY_WEIGHT = auto()  # like any other budget
     AT_START = auto()  # Some runs turn it on before their first step. No exhaustive search covers such runs.

@@ -28,7 +28,7 @@ from checker.objects.world.guard import GUARD, MAX_TICK_S
 MOST_WAITING: Final = 8
 
 
-class Request(NamedTuple):
+class ChildRequest(NamedTuple):
     """The arguments of `FreshProcess.ask`. Those for the child are pickled, so that only the child runs their code."""
 
     subject: bytes
@@ -44,7 +44,7 @@ class Children:
         self._answer, self._requests = answer, requests
         self.living: list[_Child] = []  # the one that has waited longest comes first
 
-    def ask(self, request: Request) -> tuple[int, bytes]:
+    def ask(self, request: ChildRequest) -> tuple[int, bytes]:
         """Return the exit code of the child that takes *request*, or 0 if it waits, and its answer."""
         fitting = [child for child in self.living if child.can_continue(request)]
         if fitting:
@@ -56,7 +56,7 @@ class Children:
         self.living.append(_Child(self._answer, request))
         return self._ask(self.living[-1], request)
 
-    def _ask(self, child: _Child, request: Request) -> tuple[int, bytes]:
+    def _ask(self, child: _Child, request: ChildRequest) -> tuple[int, bytes]:
         watch = ProcessStopwatch(child.pid)
         child.send(request)
         ready = select.poll()
@@ -89,7 +89,7 @@ class Children:
 class _Child:
     """A process that answers *first*, and perhaps requests that continue it. It ends with its parent."""
 
-    def __init__(self, answer: Callable[..., Any], first: Request) -> None:
+    def __init__(self, answer: Callable[..., Any], first: ChildRequest) -> None:
         self.folder = None if dispatch.is_available() else tempfile.mkdtemp()
         self.taken = first
         requests, answers, parent = os.pipe(), os.pipe(), os.getpid()
@@ -100,12 +100,12 @@ class _Child:
         os.close(answers[1])
         self._requests, self.answers = os.fdopen(requests[1], "wb"), os.fdopen(answers[0], "rb")
 
-    def can_continue(self, request: Request) -> bool:
+    def can_continue(self, request: ChildRequest) -> bool:
         """Check whether *request* is the last one with further events."""
         count, events = len(self.taken.events or ()), request.events or ()
         return len(events) > count and request._replace(events=events[:count]) == self.taken
 
-    def send(self, request: Request) -> None:
+    def send(self, request: ChildRequest) -> None:
         """Send those events of *request* that the child has not got."""
         if request is not self.taken:
             with suppress(OSError):  # it has ended
@@ -138,7 +138,7 @@ def fork() -> int:
 
 
 def _live(
-    answer: Callable[..., Any], first: Request, parent: int, requests: int, answers: int, folder: str | None
+    answer: Callable[..., Any], first: ChildRequest, parent: int, requests: int, answers: int, folder: str | None
 ) -> NoReturn:
     import resource
 

@@ -24,7 +24,7 @@ from typing import Any, BinaryIO, Final, NoReturn
 from checker.model.caveats import Remedy, untried
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
-from checker.objects.audit.children import Children, Request, fork
+from checker.objects.audit.children import Children, ChildRequest, fork
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, BlockingCallError
 
@@ -106,7 +106,7 @@ class FreshProcess:
         except Exception as error:
             raise NoAnswer(f"an event cannot be pickled: {error}") from error
         try:
-            unsent = memoryview(pickle.dumps(Request(packed, needs, GUARD.limit_s, each)))
+            unsent = memoryview(pickle.dumps(ChildRequest(packed, needs, GUARD.limit_s, each)))
             while unsent:
                 self._await(self._requests, select.POLLOUT)
                 unsent = unsent[self._requests.write(unsent) or 0 :]
