@@ -121,10 +121,10 @@ def check(
     ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say how
     often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict the
     state space. A `Service` or `RaftAdapter` adds its properties, and brings its network. A state in which *goal* holds
-    ends the search. A pass needs a state for each *sometimes* predicate. The search stops at states
-    in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a
-    level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings
-    never end the search, and the report has them as `known` and not as `violations`.
+    ends the search. A pass needs a state for each *sometimes* predicate. The search stops at states in which a *prune*
+    predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a level before a
+    violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings never end the
+    search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time before JIT compilation ends. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
