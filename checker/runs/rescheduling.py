@@ -37,7 +37,7 @@ _Key: TypeAlias = tuple[object, ...]  # a name or a fingerprint
 
 
 @define
-class Schedule:
+class RunSchedule:
     """The `moves` of a run. Neither the events `work` nor the passing of time are external.
 
     waiting: the keys of the messages in flight at each external event. Where it has no entry, all messages wait.
@@ -68,7 +68,7 @@ class Schedule:
 class Rescheduler:
     """Follows the *recorded* schedule, which may be edited. New moves get numbers above *last_number*."""
 
-    def __init__(self, recorded: Schedule, last_number: int) -> None:
+    def __init__(self, recorded: RunSchedule, last_number: int) -> None:
         self._recorded, self._numbers, self.moves = recorded, count(last_number + 1), recorded.moves
         self._waiting, self._names, self._faults = dict[int, set[_Key]](), set[_Key](), list[tuple[int, str]]()
         self._pending: dict[int, list[tuple[Timeout, int]]] = {}  # the timers of each node, with their names
@@ -89,7 +89,7 @@ class Rescheduler:
         finally:
             self._note_waiting(_END)
 
-    def result(self, moves: Sequence[Move]) -> Schedule:
+    def result(self, moves: Sequence[Move]) -> RunSchedule:
         """Return the schedule of the run, which has made *moves*."""
         return evolve(
             self._recorded,

@@ -16,7 +16,7 @@ from attrs import evolve
 from checker.model.faults.write_faults import armed_by, arming_kind
 from checker.model.system import Local
 from checker.runs.moves import Move
-from checker.runs.rescheduling import Rescheduler, Schedule
+from checker.runs.rescheduling import Rescheduler, RunSchedule
 from checker.runs.shrink import LONG, AttemptResult, with_joined_waits
 
 MOST_GROUPS: Final = 8  # a smaller share of the events is not worth an attempt
@@ -28,7 +28,7 @@ class EventShrinker:
     """Shrinks the failing *schedule* until *is_over*. *attempt* replays a run, and keeps the shortest that fails."""
 
     def __init__(
-        self, schedule: Schedule, attempt: Callable[[Rescheduler], AttemptResult], is_over: Callable[[], bool]
+        self, schedule: RunSchedule, attempt: Callable[[Rescheduler], AttemptResult], is_over: Callable[[], bool]
     ) -> None:
         self._best = self._latest = schedule
         self._attempt, self._is_over = attempt, is_over
@@ -62,7 +62,7 @@ class EventShrinker:
             if futile and len(self._best.moves) > len(before.moves):
                 self._best = before
 
-    def _consider(self, schedule: Schedule) -> bool:
+    def _consider(self, schedule: RunSchedule) -> bool:
         """Replay *schedule*. If it fails, keep it and return True."""
         if self._is_over():
             return False
@@ -124,7 +124,7 @@ class EventShrinker:
             any(self._remove(rest[:size]) for size in sizes)
 
 
-def _edited(schedule: Schedule, random: Random) -> Schedule:
+def _edited(schedule: RunSchedule, random: Random) -> RunSchedule:
     """Remove a random event, or let all messages arrive before it, or let it happen earlier."""
     moves, waiting = [*schedule.moves], {**schedule.waiting}
     if places := [at for at, move in enumerate(moves) if schedule.is_external(move)]:

@@ -36,7 +36,7 @@ from checker.runs.cached_nodes import CachedNodes
 from checker.runs.delays import DelayBound
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move, Packet
 from checker.runs.replaying import repeat_move
-from checker.runs.rescheduling import Rescheduler, Schedule
+from checker.runs.rescheduling import Rescheduler, RunSchedule
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
 from checker.runs.shrink import (
     LONG,
@@ -559,8 +559,8 @@ class Shrinker:
         moves = COMBINATIONS_PER_MOVE * len(self._best) ** 2 * self._time_s / SHRINK_TIME_S
         self._has_given_up = not shrinker.polish(min(moves, TimeShare.PATIENCE * self._budget))
 
-    def _schedule(self) -> Schedule:
-        return Schedule(self._best, self._variant.guide.prompt_kinds(self._variant.rules))
+    def _schedule(self) -> RunSchedule:
+        return RunSchedule(self._best, self._variant.guide.prompt_kinds(self._variant.rules))
 
     def _event_shrinker(self, is_over: Callable[[], bool]) -> EventShrinker:
         return EventShrinker(self._schedule(), self._attempt_removal, is_over)

@@ -10,7 +10,7 @@ from checker.engine.watchdog import never_stop
 from checker.model.environment import Timeout
 from checker.model.state_space import StateSpace
 from checker.model.system import Local
-from checker.runs.rescheduling import Rescheduler, Schedule
+from checker.runs.rescheduling import Rescheduler, RunSchedule
 from checker.runs.run import Found, MoveCounts
 from checker.simulation.shrink import PendingFailure, Shrinker
 from checker.simulation.variants import Mode, SimulationConfig, Variants
@@ -70,7 +70,7 @@ def test_a_request_keeps_its_delay_when_those_ahead_of_it_go():
 
 def test_a_schedule_without_edits_repeats_its_moves():
     shrinker = shrinker_of(Queue(), lambda queue: "broken" in queue, queued_write)
-    first = Rescheduler(Schedule(shrinker.pending.moves, ()), 100)
+    first = Rescheduler(RunSchedule(shrinker.pending.moves, ()), 100)
     recorded = first.result(shrinker._attempt(first).moves)
 
     assert shrinker._attempt(Rescheduler(recorded, 100)) == (shrinker.pending.moves, True)
@@ -142,9 +142,9 @@ def test_a_fault_moves_to_an_earlier_write_when_other_writes_go(saves):
 
 
 def test_a_run_that_fails_in_its_initial_state_has_an_empty_schedule():
-    rescheduler = Rescheduler(Schedule([], work=()), 0)
+    rescheduler = Rescheduler(RunSchedule([], work=()), 0)
 
-    assert rescheduler.result([]) == Schedule([], work=(), names=set(), faults=[])
+    assert rescheduler.result([]) == RunSchedule([], work=(), names=set(), faults=[])
 
 
 def test_a_failure_with_recent_causes_loses_its_long_past_in_less_than_one_replay():
@@ -168,6 +168,6 @@ def test_a_delivery_is_not_followed_by_work_that_the_recorded_run_has_never_done
     shrinker = shrinker_of(Queue(), lambda queue: "broken" in queue, queued_write)
     requests = [move for move in shrinker.pending.moves if move.kind == "write"]
 
-    taken = shrinker._attempt(Rescheduler(Schedule(requests, ["timeout"], waiting={-1: ()}), 100)).moves
+    taken = shrinker._attempt(Rescheduler(RunSchedule(requests, ["timeout"], waiting={-1: ()}), 100)).moves
 
     assert [move.kind for move in taken] == ["write", "", ""]
