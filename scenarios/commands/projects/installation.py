@@ -16,6 +16,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from checker.errors import UsageError
+from checker.model.support.decoding import decode_text
 from checker.model.support.own_code import PACKAGES, ROOT
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
@@ -65,8 +67,9 @@ def project_packages(folder: Path) -> list[str]:
     A project that can be built is installed in place, because raftframe takes the code in site-packages for a library.
     """
     declared: dict[str, Any] = {}
-    with suppress(OSError, ValueError):  # pip or the settings report it
-        declared = tomllib.loads((folder / "pyproject.toml").read_text(encoding="utf-8-sig"))
+    file = folder / "pyproject.toml"
+    with suppress(OSError, ValueError, UsageError):  # pip or the settings report it
+        declared = tomllib.loads(decode_text(file.read_bytes(), file))
     requirements = folder / "requirements.txt"
     listed = ["-r", os.path.relpath(requirements)] if requirements.is_file() else []
     if "build-system" in declared or (folder / "setup.py").is_file():

@@ -21,6 +21,7 @@ from scenarios.commands import init
 from scenarios.commands.check import read_command_line
 from scenarios.commands.defaults import with_project_defaults
 from scenarios.commands.projects import installation
+from scenarios.commands.projects.installation import project_packages
 from scenarios.explorer.tree import RunTree
 from scenarios.language.help_text import COMMON_VERBS
 from scenarios.language.loader import load
@@ -271,6 +272,12 @@ def test_the_workflow_installs_the_packages_of_the_project(name, text, arguments
     invoke("init")
 
     assert workflow_commands()[:2] == [f"pip install {arguments}", "pytest --scenario-pages reports"]
+
+
+def test_the_workflow_installs_the_packages_of_a_project_in_utf_16():
+    Path("pyproject.toml").write_text("[project]\ndependencies = ['a']", encoding="utf-16")
+
+    assert project_packages(Path.cwd()) == ["a"]
 
 
 @pytest.mark.parametrize("line", ["app = 'bank'", "options = ['prevote=on']"])
