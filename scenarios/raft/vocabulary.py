@@ -54,7 +54,7 @@ BUILT_IN_RAFT: Final = evolve(
     marks=frozenset(mark.value for mark in Mark),
     facets=words.FACETS,
     headers=(*ANY_RAFT.headers, "app", "state_map"),
-    built=frozenset(words.FEATURES) - {"failing_calls", "late_requests", "forwarding", "answers"},
+    built=frozenset(words.FEATURES) - {"failing_calls", "late_requests", "partial_writes", "forwarding", "answers"},
     rewrites=(*REWRITES, *COMMAND_REWRITES),
     options=words.OPTIONS,
     option_needs={"reads=lease": "lease_reads"},

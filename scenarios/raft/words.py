@@ -49,6 +49,7 @@ FEATURES: Mapping[str, str] = {
     "persistence": "servers restart from their disks",
     "reordering": "the network can reorder and duplicate messages",
     "crash_points": "a server can crash between any two of its writes",
+    "partial_writes": "a write that fails can store a part; in the conformance suite, it then does",
     "slow_apply": "the state machine applies committed entries later, in a separate event `apply`",
     "clock": "the verb `elapse` can let a little time pass at any server, whatever its role",
     "any_role": "a command or a transfer can be sent to a server that does not lead",

@@ -1,6 +1,7 @@
 """Pairs of adapters for `benchmarks/killers`. Each bug shows only under the fault that its scenario injects."""
 
 import json
+import os
 from contextlib import suppress
 
 from examples import small_raft
@@ -69,6 +70,33 @@ class TruncatesBeforeTheConflict(small_raft.Server):
         super().on_append_reply(sender, index if grant else max(0, self.next.get(sender, 1) - 2), grant)
 
 
+class Journals(small_raft.Server):
+    """Appends each state as a line. Its start reads up to the first torn line, and removes the rest."""
+
+    removes_torn_record = True
+
+    def __init__(self, name, *given):
+        super().__init__(name, *given)
+        self.journal, intact = os.open(f"{name}.log", os.O_RDWR | os.O_CREAT | os.O_APPEND), 0
+        with open(f"{name}.log", "rb") as lines, suppress(ValueError):
+            for line in lines:
+                self.term, self.vote, self.log = json.loads(line[: line.index(b"\n")])
+                intact += len(line)
+        if self.removes_torn_record:
+            os.ftruncate(self.journal, intact)
+        os.fsync(self.journal)
+
+    def store(self, text):
+        left = f"{text}\n".encode()
+        while left:
+            left = left[os.write(self.journal, left) :]
+        os.fsync(self.journal)
+
+
+class KeepsATornRecord(Journals):
+    removes_torn_record = False
+
+
 class KeepsItsTimerOnAVote(small_raft.Server):
     def on_request_vote(self, sender, index, log_term):
         ticks = self.ticks
@@ -101,6 +129,7 @@ ignores_write_errors = durable, adapt(IgnoresWriteErrors)
 loses_its_timer = durable, adapt(LosesItsTimer)
 truncates_by_clearing = durable, adapt(TruncatesByClearing)
 truncates_before_the_conflict = durable, adapt(TruncatesBeforeTheConflict)
+keeps_a_torn_record = adapt(Journals), adapt(KeepsATornRecord)
 keeps_its_timer_on_a_vote = durable, adapt(KeepsItsTimerOnAVote)
 appends_as_a_candidate = durable, adapt(AppendsAsACandidate)
 commits_after_a_long_wait = durable, adapt(CommitsAfterALongWait)

@@ -9,9 +9,11 @@ from collections.abc import Callable
 from functools import cached_property, partial
 from typing import Any, cast
 
+from checker.model.faults.write_faults import SHORTEN_WRITES
 from checker.model.lanes import shared_nodes
 from checker.model.late_threads import restarts_for_threads
 from checker.model.live import SteppedNodes
+from checker.model.system import kinds_by_name
 from checker.objects.system import ObjectSystem
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.arguments import AdapterArguments
@@ -121,10 +123,12 @@ class Probes:
         """The enabled features, and those that follow from the events and the settings."""
         variant, stepper = self.variant, self.facts.stepper
         listens = isinstance(variant.system, ObjectSystem) and variant.system.runner.driver.listens_at_start
+        can_shorten = "disk_faults" in variant.enabled and SHORTEN_WRITES.name in kinds_by_name(variant.system)
         implied = {
             "persistence": "restart" in stepper.events,
             "failing_calls": stepper.fails_calls,
             "late_requests": listens and "late_requests" not in variant.without,
+            "partial_writes": can_shorten and "partial_writes" not in variant.without,
             OUTSIDERS: OUTSIDERS in variant.settings,
         }
         if implied[OUTSIDERS]:

@@ -187,7 +187,7 @@ class AdapterGuide(RaftGuide):
     def meets(self, requires: Collection[str]) -> bool:
         """Also leave out the scenarios that a habit rules out. Newcomers can begin as outsiders instead."""
         denied = {HABITS[habit].usual for habit in self._raft.variant.habits} - {"newcomers"}
-        denied |= {"crash_points", "disk_faults", "slow_apply", "any_role"} - self._features
+        denied |= {"crash_points", "disk_faults", "partial_writes", "slow_apply", "any_role"} - self._features
         return super().meets(requires) and denied.isdisjoint(requires)
 
     def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:

@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 from attrs import evolve
 
 from checker.errors import UsageError
+from checker.model.faults.write_faults import SHORTEN_WRITES
 from checker.model.preemption import LOOP_TURN
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
@@ -224,6 +225,8 @@ class AdaptedRaft(RaftDialect):
         cluster.control.watch_connects(ends_them=is_portable)
         if is_portable:
             cluster.depose_founder()
+            for name in cluster.names if "partial_writes" in self.needs else ():
+                cluster.local(name, SHORTEN_WRITES.name)
 
     def finish(self, run: Any) -> None:
         """Note each line that expects a property which cannot fail on this Raft."""

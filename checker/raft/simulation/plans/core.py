@@ -41,7 +41,9 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "the persistent log": """
         persistence/leader_has_stored_what_it_counts persistence/replaced_entries_stay_replaced
         persistence/crash_in_a_truncation persistence/crash_in_an_overlapping_truncation""",
-    "writes that fail": "persistence/failed_write_in_an_append persistence/failed_write_in_a_vote",
+    "writes that fail": """
+        persistence/failed_write_in_an_append persistence/failed_write_in_a_vote
+        persistence/records_after_a_torn_one_survive""",
     "rejecting stale terms": "messages/slow_entries_of_an_earlier_leader replication/stale_leader_is_refused",
     "removing conflicts": "replication/conflicting_entry_is_replaced",
     "a follower's commit index": """
