@@ -18,8 +18,8 @@ from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers
 
 def pytest_configure(config):
-    durations = {"test_a.py::test_case[1]": 0.05, "test_a.py::test_case[2]": 1}
-    durations |= {"test_a.py::test_slow[1]": 60, "test_b.py::test_slow[1]": 60, "test_b.py::test_slow[2]": 0.05}
+    durations = {"test_a.py::test_case[1]": 0.03, "test_a.py::test_case[2]": 1}
+    durations |= {"test_a.py::test_slow[1]": 60, "test_b.py::test_slow[1]": 60, "test_b.py::test_slow[2]": 0.03}
     config.pluginmanager.register(Tiers(durations))
     config.pluginmanager.register(Recorder(config.rootpath, config.rootpath / "durations.json"))
     config.pluginmanager.register(FileTimes())
@@ -60,15 +60,15 @@ def tiers_of(function, *seconds, new=0):
 @pytest.mark.parametrize(
     ("folder", "seconds", "new", "tiers"),
     [
-        pytest.param("unit", (0.05, 0.06), 0, "qe", id="threshold"),
-        pytest.param("unit", (1, 0.6, 0.8, 0.05), 0, "seeq", id="the cheapest cases share the budget"),
+        pytest.param("unit", (0.03, 0.04), 0, "qe", id="threshold"),
+        pytest.param("unit", (1, 0.6, 0.8, 0.03), 0, "seeq", id="the cheapest cases share the budget"),
         pytest.param("unit", (1.8, 1.9), 0, "es", id="one case may exceed it"),
         pytest.param("unit", (0.1,) * 20 + (1.4,), 0, "e" * 21, id="cheap cases spend no budget"),
         pytest.param("unit", (60,), 0, "s", id="long"),
-        pytest.param("unit/raftframe", (0.05, 0.3, 0.4), 0, "qes", id="frozen"),
-        pytest.param("browser", (0.05,), 0, "e", id="needs a browser"),
+        pytest.param("unit/raftframe", (0.03, 0.3, 0.4), 0, "qes", id="frozen"),
+        pytest.param("browser", (0.03,), 0, "e", id="needs a browser"),
         pytest.param("unit", (), 2, "qq", id="new function"),
-        pytest.param("unit", (0.05, 60), 1, "qss", id="new case"),
+        pytest.param("unit", (0.03, 60), 1, "qss", id="new case"),
         pytest.param("rafts", (), 1, "s", id="new function that may build"),
     ],
 )

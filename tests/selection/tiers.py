@@ -11,7 +11,7 @@ from typing import NamedTuple
 import pytest
 
 QUICK, EXTENDED, SLOW = "quick", "extended", "slow"
-QUICK_S = 0.05  # of a quick case
+QUICK_S = 0.03  # of a quick case
 FREE_S = 0.1  # of a case that spends no budget, and so is never slow
 
 
