@@ -29,6 +29,7 @@ class Holder(NamedTuple):
 
     read: Callable[[Any], Items]
     write: Callable[[Any, Items], None] | None = None
+    is_only_output: bool = False  # The contents decide what is logged, so a reader of the node can do without them.
 
 
 def _find_holder(kind: type) -> Holder | None:

@@ -74,6 +74,11 @@ class Variables:
         self._dirty = [] if signature == self._signature else None
         return self._dirty is not None
 
+    def are_only_output(self, changes: Changes) -> bool:
+        """Check whether all *changes* are settings of loggers, as nearly every program has some."""
+        holders = (self.finder.places[number].holder if number >= 0 else None for number, _ in changes)
+        return all(holder is not None and holder.is_only_output for holder in holders)
+
     def adopt(self) -> None:
         """Take what other code has changed since the last step as the first contents."""
         suspects = self._suspects()
@@ -227,6 +232,8 @@ def is_same(one: Items, other: Items) -> bool:
     """Check whether two tuples have the same objects. Plain values and tuples may be equal copies."""
     if len(one) != len(other):
         return False
+    if all(map(is_, one, other)):
+        return True
     for first, second in zip(one, other, strict=True):
         kind = type(first)
         if first is not second:

@@ -259,7 +259,7 @@ class Control:
     def peek(self, node: Node, question: Callable[[Any], Any]) -> Any:
         """Return question(object of *node*) in its world, without the cost of a step. It must change nothing.
 
-        That needs a node that has no variables of its own, between two steps.
+        Only call it if `can_peek` allows it.
         """
         acquire_process()
         _ENTERED.append(self)
@@ -283,9 +283,11 @@ class Control:
             release_process()
 
     def can_peek(self, node: Node) -> bool:
-        """Check whether the process looks like the machine of *node* as it is."""
+        """Check whether the process looks like the machine of *node* to a reader."""
         memory = node.memory
-        return not (memory.variables or memory.ignored.changes or memory.context or _ENTERED or self.finder.resources)
+        if memory.ignored.changes or memory.context or _ENTERED or self.finder.resources:
+            return False
+        return not memory.variables or self.variables.are_only_output(memory.variables)
 
     def begin_process(self) -> None:
         """Give the running node what a new process has, beside the first values of variables."""

@@ -197,13 +197,16 @@ def _write_disabled_level(manager: logging.Manager, items: Items) -> None:
 
 def _forget_levels() -> None:
     """Clear the caches of all loggers. Their manager would take a lock, and that ends the loan of `loans.py`."""
-    for logger in (logging.root, *logging.root.manager.loggerDict.values()):
-        if levels := getattr(logger, "_cache", None):
-            levels.clear()
+    loggers, caches = _LEVEL_CACHES
+    if (present := [logging.root, *logging.root.manager.loggerDict.values()]) != loggers:
+        loggers[:], caches[:] = present, [getattr(logger, "_cache", None) for logger in present]
+    for levels in filter(None, caches):
+        levels.clear()
 
 
-_LOGGER: Final = Holder(_read_logger, _write_logger)
-_DISABLED_LEVEL: Final = Holder(lambda manager: (manager.disable,), _write_disabled_level)
+_LEVEL_CACHES: Final[tuple[list[Any], list[Any]]] = [], []  # all loggers and their caches: each step needs them often
+_LOGGER: Final = Holder(_read_logger, _write_logger, is_only_output=True)
+_DISABLED_LEVEL: Final = Holder(lambda manager: (manager.disable,), _write_disabled_level, is_only_output=True)
 
 
 def _install_logging() -> None:

@@ -358,6 +358,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         """Return what each pending timer is for, the next one first."""
         return tuple(map(_name_of, self.timers))
 
+    def next_timer_name(self) -> str:
+        """Return the first of `timer_names`. Each name costs a walk through a task."""
+        return _name_of(self.timers[0])
+
     def deadlines(self) -> list[float]:
         """Return the monotonic time of each timer, the next one first."""
         return [timer.when() for timer in self.timers]

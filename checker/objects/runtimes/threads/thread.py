@@ -255,7 +255,7 @@ class NodeThread:
     def timer_name(self) -> str:
         """Return what the deadline is for: `sleep in Server.run`, `timeout in Server.ask`, or a timer's function."""
         if (loop := self.idle_loop) is not None and loop.timers:
-            return str(loop.timer_names()[0])
+            return str(loop.next_timer_name())
         if self.thread is ALARM:
             return "alarm"
         frame = self.stack.gr_frame

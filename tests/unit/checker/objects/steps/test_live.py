@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import logging
 import multiprocessing
 import random
 import socket
@@ -200,6 +201,26 @@ def test_each_live_node_has_its_own_entries_in_a_cache_with_a_size(cached):
 
         assert [list(state) for state in states.values()] == [expected] * 2
     assert max(expected) > 1
+
+
+def test_a_read_needs_no_step_for_the_loggers_of_a_node_and_leaves_them_alone(monkeypatch):
+    logger = logging.getLogger("of_live_nodes")
+
+    def make(name, _node):
+        logger.setLevel(logging.ERROR if name == "a" else logging.CRITICAL)
+        return []
+
+    system = ObjectSystem(["a", "b"], make, events={"go": lambda seen: seen.append(logger.isEnabledFor(logging.ERROR))})
+
+    with closing(system.live()) as nodes:
+        states = dict(nodes.begin(0))
+        for name in "abba":
+            with monkeypatch.context() as patch:
+                patch.setattr(system.runner.control, "enter", None)
+                system.read(states[name], lambda _: logger.isEnabledFor(logging.ERROR))
+            states[name] = nodes.step(0, name, states[name], Local("go"), "").state
+
+        assert [system.read(state, list) for state in states.values()] == [[True, True], [False, False]]
 
 
 class Slotted:
