@@ -3,6 +3,7 @@
 import json
 import os
 from contextlib import suppress
+from pathlib import Path
 
 from examples import small_raft
 from tests.unit.checker.raft.adapter.deployed_rafts import adapt
@@ -78,7 +79,7 @@ class Journals(small_raft.Server):
     def __init__(self, name, *given):
         super().__init__(name, *given)
         self.journal, intact = os.open(f"{name}.log", os.O_RDWR | os.O_CREAT | os.O_APPEND), 0
-        with open(f"{name}.log", "rb") as lines, suppress(ValueError):
+        with Path(f"{name}.log").open("rb") as lines, suppress(ValueError):
             for line in lines:
                 self.term, self.vote, self.log = json.loads(line[: line.index(b"\n")])
                 intact += len(line)

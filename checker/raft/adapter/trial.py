@@ -679,7 +679,7 @@ class _DiskProbe(Trial):
     has_written = False
 
     def _on_disk(self, name: str, server: AdaptedServer) -> object:
-        return [(view.term, view.vote, view.log) for view in self.stepper.stored(name, server)[:1]]
+        return [(view.term, view.vote, view.log) for _, view in self.stepper.stored(name, server)[:1]]
 
     def try_work(self, server: int, kind: str) -> bool:
         name = self.names[server]

@@ -1,12 +1,14 @@
 """A server keeps what it has acknowledged, and the terms of its log never decrease."""
 
 import json
+import os
 from contextlib import nullcontext
 from functools import partial
+from pathlib import Path
 
 import pytest
 
-from checker import RaftAdapter
+from checker import Bounds, RaftAdapter, check
 from checker.model.system import Local
 from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
@@ -206,3 +208,36 @@ def test_a_scenario_can_expect_a_promise_only_where_it_is_checked(name, without,
     vocabulary = AdaptedRaft.vocabulary_of(adapted(StoresAPart, without=without))
 
     assert (name in vocabulary.invariants) == is_known
+
+
+class SyncsNoDirectory(small_raft.Server):
+    def store(self, text):
+        with self.file.with_suffix(".new").open("w") as draft:
+            print(text, file=draft, flush=True)
+            os.fsync(draft)
+        self.file.with_suffix(".new").replace(self.file)
+
+
+class AppendsWithoutSync(small_raft.Server):
+    def __init__(self, name, *given):
+        super().__init__(name, *given)
+        with Path(f"{name}.log").open("a+") as journal:
+            os.fsync(journal)
+            journal.seek(0)
+            for line in journal:
+                self.term, self.vote, self.log = json.loads(line)
+
+    def store(self, text):
+        with Path(f"{self.name}.log").open("a") as journal:
+            print(text, file=journal)
+
+
+@pytest.mark.parametrize(("program", "lacking"), [(AppendsWithoutSync, "file"), (SyncsNoDirectory, "directory")])
+def test_the_rule_of_persistence_names_the_missing_sync(program, lacking):
+    raft = adapted(program, servers=3)
+
+    report = check(
+        raft, bounds=Bounds({"timeouts": 1}), properties=[one for one in raft.rules if one.name == "persistence"]
+    )
+
+    assert f"no fsync of the {lacking} has succeeded" in report.violations[0].reason
