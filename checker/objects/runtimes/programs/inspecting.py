@@ -10,7 +10,7 @@ from __future__ import annotations
 import sys
 import types
 from collections.abc import Iterator, Mapping
-from typing import Any, Self, cast
+from typing import Any, NoReturn, Self, cast
 
 from checker.errors import UsageError
 from checker.model.forward import LAZY_LOOKUPS
@@ -36,11 +36,21 @@ def running_objects(program: Any) -> dict[str, Any]:
     return process.look_up(cast(Any, _LazyObjects) if LAZY_LOOKUPS.is_on else _find_objects)
 
 
+class _Objects(dict[str, Any]):
+    """Says why a class is missing."""
+
+    def __missing__(self, name: str) -> NoReturn:
+        raise KeyError(f"{name}: running_objects has only objects of the project's own classes, now {sorted(self)}")
+
+    def copy(self) -> _Objects:
+        return _Objects(self)
+
+
 class _LazyObjects(Mapping[str, Any]):
     """Ends the search at the class that is asked for. An adapter reads its server after each poll."""
 
     def __init__(self, process: RunningProgram) -> None:
-        self._found: dict[str, Any] = {}
+        self._found = _Objects()
         self._unsearched = _own_objects(process)
 
     def __getitem__(self, name: str) -> Any:
@@ -60,7 +70,7 @@ class _LazyObjects(Mapping[str, Any]):
 
 
 def _find_objects(process: RunningProgram) -> dict[str, Any]:
-    return dict(_LazyObjects(process))
+    return _Objects(_LazyObjects(process))
 
 
 def _own_objects(process: RunningProgram) -> Iterator[tuple[str, Any]]:

@@ -20,7 +20,7 @@ from textwrap import dedent
 import click
 import pytest
 
-from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
+from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check, running_objects
 from checker.model.describing.description import describe, differences
 from checker.model.environment import SEED_PREFIX
 from checker.model.exclusive import without_logs
@@ -104,6 +104,14 @@ def test_a_main_thread_does_not_inherit_the_contexts_of_click():
 
     with click.Context(click.Command("check")):
         assert list(system.initial("a")) == [True]
+
+
+def test_a_class_that_running_objects_lacks_gets_an_error_with_those_that_it_has():
+    write("import time\nclass Server:\n    def run(self): time.sleep(1000)\nServer().run()")
+    system = programs("main.py", names="a")
+
+    with pytest.raises(KeyError, match=r"TCPServer: .* own classes, now \W+Server"):
+        system.read(system.initial("a"), lambda program: running_objects(program)["TCPServer"])
 
 
 STORE = """
