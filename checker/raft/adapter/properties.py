@@ -306,7 +306,8 @@ def _client_news(
         place = view.commit + 1, _UNKNOWN_TERM
     if call is not None and call.kind == PARTIAL_COMMAND and view.log == then.log:
         place = view.commit + 1, _QUEUED
-    return actor, call, answers, view.log, view.commit, has_reads, place, has_led, then.commit, hides_commits
+    news = actor, call, answers, view.log, view.commit, has_reads, place, has_led  # checkpoints store this tuple
+    return (*news, then.commit, hides_commits) if has_replies else news
 
 
 def _after_call(seen: _Seen, actor: ActorId, call: Local, place: tuple[int, int]) -> _Seen:
@@ -357,9 +358,10 @@ def _seek_entries(seen: _Seen, pattern: str, log: Log, commit: int) -> Iterator[
 
 
 def _follow_clients(find_pattern: Callable[[], str] | None, seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit, has_reads, place, has_led, earlier_commit, hides_commits = news
+    actor, call, answers, log, commit, has_reads, place, has_led, *for_replies = news
     seen = seen if call is None else _after_call(seen, actor, call, place)
     if find_pattern is not None:
+        earlier_commit, hides_commits = for_replies
         if call is not None and (number := _without_entry(seen, call)) is not None and find_pattern():
             seen = evolve(seen, sought=(*seen.sought, _Sought(number, earlier_commit)))
         if seen.sought:
