@@ -123,6 +123,7 @@ def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]
 def _outcomes_of(step: TraceStep) -> Iterator[str]:
     """Yield the faults that only the choice or the marks of *step* show."""
     kind, _, choice = step.name.partition(" (")
-    yield from (name for name, row in FAULTS.items() for sign in row.signs if sign in choice or sign in step.marks)
+    for name, row in FAULTS.items():  # A step that raises has its choices among its marks.
+        yield from (name for sign in row.signs if sign in choice or any(one.startswith(sign) for one in step.marks))
     if kind in ("restart", POWER_FAILURE) and not FAULT_MARKS.isdisjoint(step.marks):
         yield "faults_in_restarts"

@@ -4,6 +4,7 @@ import json
 import os
 import re
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -164,6 +165,25 @@ def test_a_command_at_a_follower_names_any_role():
     raft = RaftAdapter(lambda names: small_raft.cluster(names, Unguarded), server=small_raft.server, servers=3)
 
     assert named_by(search(raft)) == ["any_role"]
+
+
+class RenamesUnsynced(small_raft.Server):
+    def __init__(self, *given):
+        super().__init__(*given)
+        if Path("term").exists():
+            int(Path("term").read_text())
+
+    def on_request_vote(self, sender, **fields):
+        Path("term.new").write_text(str(self.term))
+        Path("term.new").replace("term")
+        super().on_request_vote(sender, **fields)
+
+
+def test_a_restart_that_raises_names_the_power_failure_whose_loss_it_has_met():
+    cluster = partial(small_raft.cluster, program=RenamesUnsynced)
+    raft = RaftAdapter(cluster, server=small_raft.server, servers=3, trial=False)
+
+    assert named_by(search(raft, bounds=Bounds({"tears": 0, "failed_writes": 0}))) == ["power_failures"]
 
 
 class Greeting:
