@@ -97,9 +97,12 @@ def _dead_threads(trace: Trace) -> Iterator[str]:
 
 def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     """Return a line for each place at which handlers wait, and lines with the latest faults and lost messages."""
+    waits, stuck = waiting_lines(trace), {*trace.about.get("waiting", "").split()}
+    every = {node for nodes in waits.values() for node in nodes}
     lines = [
         f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}{_callers_of(line)}"
-        for line, nodes in waiting_lines(trace).items()
+        for line, nodes in waits.items()
+        if not (stuck and stuck < every == {*nodes})  # The healthy nodes wait there too, so that explains nothing.
     ]
     if len(lines) > 2 * _MOST_NAMED:
         lines[_MOST_NAMED:-_MOST_NAMED] = [f"tasks or threads wait at {len(lines) - 2 * _MOST_NAMED} more lines"]

@@ -27,6 +27,7 @@ from typing import IO
 from attrs import evolve, frozen
 
 from checker.model.describing.description import MAX_TEXT
+from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
@@ -66,7 +67,7 @@ from checker.views.plain_words import (
 )
 
 _UNSHRUNK_STEPS, _LAST_STEPS = 100, 30  # Of a hang with so many steps of faults, a brief table shows only the last.
-_MOST_CHANGES = 8  # of one step, in a brief table
+_MOST_CHANGES, _MOST_LOST = 8, 3  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
 _MOST_SCRIPTED_STEPS, _LAST_SCRIPTED_STEPS = 40, 10
 _MIN_EVENT_WIDTH = 40
@@ -348,8 +349,9 @@ class _Table:
             yield _Span(f"  ({one_line(place)})", "dim")
         if sent and step.kind is not StepKind.DUPLICATE:
             yield _Span(f"  {'sends' if self.is_brief else '>'} {_sent_text(sent)}", "dim")
-        if lost := [message_line(flights[number].message) for number in step.lost if number in flights]:
-            yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(lost))}", "red")
+        if lost := [flights[number].message for number in step.lost if number in flights]:
+            texts = _counted_by_kind(lost) if self.is_brief and lost[_MOST_LOST:] else map(message_line, lost)
+            yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(texts))}", "red")
 
     def change_text(self, step: TraceStep, change: FieldChange) -> str:
         """Return *change*, with the user's line that made it. An adapter has its own names for variables."""
@@ -423,6 +425,11 @@ def _rows_of(texts: Iterable[str], width: int, indent: str) -> list[str]:
         else:
             rows.append(f"{indent}{text}")
     return rows
+
+
+def _counted_by_kind(messages: Iterable[SentMessage]) -> Iterator[str]:
+    groups = grouped((f"{kind_of(one.text)} {one.source} -> {one.target}", one) for one in messages)
+    return (f"{len(alike)} {text}" if alike[1:] else message_line(alike[0]) for text, alike in groups.items())
 
 
 def _sent_text(sent: Iterable[SentMessage]) -> str:

@@ -10,7 +10,7 @@ import pytest
 from checker import Bounds, ObjectSystem, check
 from checker.model.describing.description import describe, differences
 from checker.model.describing.pickled import describe_pickled
-from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
+from checker.model.describing.source_lines import SURVIVED_ERROR, LazySource, PythonLine, StepSource
 from checker.model.faults.socket_faults import GAVE_UP
 from checker.model.faults.write_faults import WRITE_FAILED, FaultMark
 from checker.objects.ground.clock import Instant
@@ -305,3 +305,20 @@ def test_a_commit_that_sqlite_revives_after_a_failed_sync_gets_its_remedy(file, 
     trace = Trace("", ("a",), {"a": {}}, steps, Violation("promises_kept", "lost", 3))
 
     assert ("wal_checkpoint" in render_text(trace, brief=True)) == has_note
+
+
+def test_many_lost_messages_are_counted_by_their_kind():
+    sends = local("ask", *(f"Append n={number}" for number in range(5)), "Chunk n=1")
+    steps = sends, TraceStep(StepKind.NETWORK, "disconnect a b", lost=tuple(range(1, 7)))
+
+    text = render_text(Trace("", ("a", "b"), {"a": {}, "b": {}}, steps), brief=True)
+
+    assert "loses 5 Append a -> b, Chunk a -> b n=1\n" in text
+
+
+@pytest.mark.parametrize(("stuck", "count"), [("a", 0), ("a b", 1), ("", 1)])
+def test_a_hang_leaves_out_a_line_at_which_the_healthy_nodes_wait_too(stuck, count):
+    source = LazySource(found=StepSource(waits=(PythonLine("node.py", 7, "serve"),)))
+    steps = tuple(TraceStep(StepKind.LOCAL, "go", actor, after={actor: {}}, source=source) for actor in "ab")
+
+    assert len(hang_lines(Trace("", ("a", "b"), {}, steps, about={"waiting": stuck}))) == count

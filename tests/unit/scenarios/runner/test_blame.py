@@ -107,3 +107,11 @@ def test_a_run_goes_on_after_a_failed_exploration() -> None:
 
     assert len([line for line in result.log if "TraceStep(" in line]) == result.steps == 3
     assert _violations(result) == [("election_safety", 8)]
+
+
+def test_a_failed_expectation_shows_the_first_message_that_left_its_field_unchanged() -> None:
+    beats = "heartbeat s1\nsettle\n" * 6
+
+    report = fails(f"elect s1\n{beats}expect s3 is leader", "expect", header="servers: 3\n").report()
+
+    assert "▸" in report and report.count("AppendEntries s1 -> s3") == 2
