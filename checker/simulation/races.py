@@ -30,6 +30,7 @@ FIRST_SURVEYED: Final = 1_000  # steps
 SURVEY_SHARE: Final = 1 / 16  # of the later ones; tracing their lines slows them down
 ROUND: Final = 6  # races of each window
 LINE_EVERY: Final = 5  # races of a window that ends in a lock; only a hold at a line lets the ready threads go on
+SERVER_FACTOR: Final = 3  # by which races are rarer beside a real server, whose few runs must reach its statements
 USUAL_NODES: Final = 3  # a smaller cluster may have no rival
 
 
@@ -62,14 +63,15 @@ class Races:
     @contextmanager
     def watching(self, recipe: Recipe, variant: Variant, run: Run) -> Iterator[None]:
         """Survey *run* within this context, if its threads can be preempted."""
-        has_threads = variant.is_live and run.may_spend(PREEMPT.budget) and abilities_of(run.rules.system).has_threads
+        abilities = abilities_of(run.rules.system)
+        has_threads = variant.is_live and run.may_spend(PREEMPT.budget) and abilities.has_threads
         is_race, observe = recipe.strategy == RACES, partial(self._note, variant, run)
         try:
             with run.observed_by(observe) if has_threads and not is_race else nullcontext():
                 yield
         finally:
             WindowSurvey.active = None
-            self._spent += run.step_count * is_race
+            self._spent += run.step_count * is_race * (SERVER_FACTOR if abilities._real_servers else 1)
 
     def _note(self, variant: Variant, run: Run, _actor: int, before: State, _event: Event, step: Step) -> None:
         """Keep the windows of *step*, and decide whether the next one is surveyed."""
