@@ -1,13 +1,15 @@
 """Lists the calls that may propose a command, the likeliest first: methods and functions.
 
-No argument is invented. A call is complete only if its parameters are a command, or a key and a value. In any other
-call, the user has to replace each `<name>`: a wrong server id or term there would make a correct Raft fail.
+No argument is invented. A call is complete only if its parameters are a command, or a key and a value, perhaps in a
+protobuf request. In any other call, the user has to replace each `<name>`: a wrong server id or term there would make a
+correct Raft fail.
 """
 
 from __future__ import annotations
 
 import inspect
 import re
+import sys
 from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, Final, NamedTuple
@@ -35,6 +37,8 @@ _COMMANDS: Final = {  # by the annotation of a single parameter
     **{"str": (_TEXT,), "bytes": (f"{_TEXT}.encode()",), "int": ("number",), "dict": (_DICT,)},
 }
 _ARGUMENTS: Final = {"key": '"x"', "value": "str(number)", "val": "str(number)"}
+_SCALARS: Final = {9: "{text}", 12: "{text}.encode()"} | dict.fromkeys((3, 4, 5, 13), "{number}")
+"""The value for each type of protobuf: a string, bytes, and the integers."""
 
 
 class Candidate(NamedTuple):
@@ -108,10 +112,42 @@ def _words_of(name: str) -> list[str]:
     return [word.lower() for word in re.findall("[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name)]
 
 
+def _request_type(method: Any) -> Any:
+    """Return the descriptor of the request of a gRPC servicer's *method*, with the name of its module, or None."""
+    stubs = (sys.modules.get(base.__module__) for base in type(getattr(method, "__self__", None)).__mro__)
+    imported = (one for stub in stubs if stub and stub.__name__.endswith("_pb2_grpc") for one in vars(stub).values())
+    for module in (one for one in imported if inspect.ismodule(one) and one.__name__.endswith("_pb2")):
+        for service in module.DESCRIPTOR.services_by_name.values():
+            rpc = service.methods_by_name.get(method.__name__)
+            if rpc and not rpc.client_streaming and hasattr(module, rpc.input_type.name):
+                return rpc.input_type, module.__name__
+    return None
+
+
+def _rpc(path: str, request: Any, module: str, context: str = ", None") -> Candidate:
+    """Return a call with a protobuf *request*. It is complete if that has a command, or a key and a value."""
+    forms, texts = {one.name: _SCALARS.get(one.type) for one in request.fields if not one.is_repeated}, _ARGUMENTS
+    if len(request.fields) == 1 and not any(map(_OTHER_WORDS.fullmatch, _words_of(request.fields[0].name))):
+        texts = {request.fields[0].name: _TEXT}
+    values = {
+        name: form.format(text=texts[name], number=1 if name == "key" else "number")
+        for name, form in forms.items()
+        if form and name in texts
+    }
+    arguments = ", ".join(f"{one.name}={values.get(one.name, f'<{one.name}>')}" for one in request.fields)
+    is_complete = 0 < len(values) == len(request.fields)
+    return Candidate(f'{path}(import_module("{module}").{request.name}({arguments}){context})', is_complete)
+
+
 def _calls(path: str, function: Any) -> list[Candidate]:
+    if (request := _request_type(function)) is not None:
+        return [_rpc(path, *request)]
     parameters = required_parameters(function)
     if len(parameters) == 1 and not any(map(_OTHER_WORDS.fullmatch, _words_of(parameters[0].name))):  # such as a term
         annotation = parameters[0].annotation
+        for name, module in sys.modules.items():  # The `__module__` of a generated class can lack its package.
+            if name.endswith("_pb2") and any(one is annotation for one in vars(module).values()):
+                return [_rpc(path, annotation.DESCRIPTOR, name, "")]
         kind = annotation.__name__ if isinstance(annotation, type) else str(annotation).removeprefix("typing.")
         if commands := _COMMANDS.get(plain_name(kind.partition("[")[0])):
             return [Candidate(f"{path}({command})", True) for command in commands]

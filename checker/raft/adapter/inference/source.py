@@ -16,6 +16,7 @@ from checker.raft.adapter.inference.values import literal
 from checker.raft.adapter.programs import Conventions, RaftProgram
 from checker.raft.view import server_names
 
+_IMPORTS_MODULES: Final = "from importlib import import_module"  # each node may have its own copy of a module
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
 PARAMETERS: Final = {"server": "s", "message": "m", "files": "names", "decode": "data"}
 PROGRAM_HINTS: Final = ("files", "start_wait_s", "ignore")
@@ -98,7 +99,7 @@ class AdapterSource:
 
     def evaluate(self, code: str, lines: Sequence[str] = ()) -> Any:
         """Execute *lines* in the namespace, and return the value of the expression *code* there."""
-        text = "\n".join([f"from checker import {', '.join(_IMPORTED)}", *lines])
+        text = "\n".join([_IMPORTS_MODULES, f"from checker import {', '.join(_IMPORTED)}", *lines])
         exec(compile(text, "<draft>", "exec"), self.namespace)
         return eval(compile(code, "<draft>", "eval"), self.namespace)
 
@@ -197,7 +198,8 @@ class AdapterSource:
             fields = ["def raft_fields(s):", "    return {", *self._field_rows(self.fields), "    }", "", ""]
             lines = [*self._cluster_lines(), *fields, *self.messages.lines(), *notes, *self._adapter_lines()]
         used = [name for name in _IMPORTED if any(name in line for line in lines)]
-        return "\n".join(["", "", f"from checker import {', '.join(used)}", "", "", *lines])
+        imports = [_IMPORTS_MODULES, ""] if any("import_module(" in line for line in lines) else []
+        return "\n".join(["", "", *imports, f"from checker import {', '.join(used)}", "", "", *lines])
 
     def missing(self) -> list[str]:
         """Return the names of the parts that the user has to write."""

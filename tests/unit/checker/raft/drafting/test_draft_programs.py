@@ -290,6 +290,35 @@ def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monke
     assert "7" in repr(system.read(step.state, values_of)[log].items)
 
 
+SERVICERS = {
+    "a servicer": CALLS["gRPC"][0].replace("Servicer(Store)", "Servicer(Store, store_pb2_grpc.DraftStoreServicer)"),
+    "an annotation": """from store_pb2 import Write
+class Servicer:
+    def __init__(self): self.log = []
+    def propose(self, write: Write): self.log.append(write.value)
+servicer = Servicer()
+time.sleep(9)""",
+}
+
+
+@pytest.mark.parametrize("name", SERVICERS)
+def test_a_call_gets_the_protobuf_request_that_it_declares(name, tmp_path, monkeypatch):
+    from grpc_tools import protoc
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+    Path("store.py").write_text(STORE + SERVICERS[name])
+    Path("store.proto").write_text(PROTO)
+    protoc.main(["protoc", "-I.", "--python_out=.", "--grpc_python_out=.", "store.proto"])
+    plain = ObjectSystem(["s1"], lambda _, node: node.run_program("store.py"), interleave="none")
+
+    calls = [call for call in plain.read(plain.initial("s1"), command_calls) if "pb2" in call.code]
+
+    assert [(call.is_complete, 'import_module("store_pb2").Write(value=number)' in call.code) for call in calls] == [
+        (True, True)
+    ]
+
+
 CALLER = """import contextlib, socket, sys, threading, time
 def call(peer):
     for _ in range(int(sys.argv[1])):
