@@ -188,6 +188,12 @@ class PartialResults:
             for signature, reason in self._findings.items()
             if signature.check not in shown
         ]
+        kinds = {*map(_kind_of, report.violations)}
+        lost += [
+            "also found " + shorten(one_line(f"{draft.signature()}, which --keep-going reports: {draft.reason}"), 240)
+            for draft, _ in self.earlier_runs.values()
+            if draft.property in shown and report.violations and _kind_of(draft) not in kinds
+        ]
         if not lost:
             return result
         report = evolve(report, not_explored=join_caveats([*lost, report.not_explored]))

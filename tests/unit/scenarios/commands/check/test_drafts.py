@@ -174,6 +174,32 @@ def test_a_finding_outlasts_a_restart(second_search, flags, call, monkeypatch):
     assert flags or call("run", "reports/is_low.scenario")[0] == 1
 
 
+TWO_ERRORS = """
+from checker import EventKind
+
+class Errors:
+    actors, local_kinds = ("a",), (EventKind("look", "look"), EventKind("share", "share"))
+    def initial(self, actor):
+        return 0
+    def step(self, actor, count, event):
+        return {}[0] if event.kind == "look" else 1 / 0
+"""
+
+
+def test_a_finding_is_named_if_the_search_after_a_restart_reports_another_one(call, monkeypatch):
+    def find_the_other():
+        spent = "look" if "KeyError" in Path("reports/no_handler_error.scenario").read_text() else "share"
+        other = lambda **named: check(**named | {"bounds": Bounds({spent: 0})})  # noqa: E731
+        monkeypatch.setattr("scenarios.commands.check.searching.check", other)
+
+    Path("errors.py").write_text(TWO_ERRORS)
+    restart_in_confirmation(monkeypatch, find_the_other)
+
+    code, output, _ = call("check", "--system", "errors.py:Errors", "--runs", "50", "--workers", "1")
+
+    assert (code, "KeyError" in output, "ZeroDivisionError" in output) == (1, True, True)
+
+
 @pytest.mark.parametrize("before", [None, "my notes\n"])
 def test_a_failure_that_a_restart_removes_is_withdrawn(before, call, monkeypatch):
     restart_in_confirmation(monkeypatch, lambda: monkeypatch.setenv("IS_MENDED", "yes"))
