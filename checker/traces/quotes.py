@@ -226,6 +226,9 @@ def _quote_failing_step(trace: Trace, number: int) -> list[SourceQuote]:
         builder = [] if rule == "linearizable" else _builder_of_message(trace, step)
         if senders := builder or [line for line in step.source().effects if line.sends][:_MOST_QUOTED]:
             lines, actions = [*lines, *senders], [*actions, "sent a message"]
+        elif rule == "linearizable" and step.outputs:
+            lines = [line for line in step.source().executed if line.text.startswith("return")][-1:]
+            actions = ["answered a client, and its last `return` was"]
     return _quote(trace, number, " and ".join(actions), lines, 2 if step.own else 0)
 
 

@@ -68,7 +68,9 @@ def plain_event(step: TraceStep, messages: Mapping[int, SentMessage], *, is_raft
         return one_line(f"{step.actor} calls {step.sent[0].text}")
     kind, bracket, choice = step.name.partition(" (")
     text, actor = event_line(evolve(step, name=kind), messages), step.actor
-    if step.kind is StepKind.DELIVER:
+    if step.kind is StepKind.DELIVER and (sent := messages.get(step.message or 0)) and sent.place:
+        text = f"{sent.source} -> {sent.target}: {sent.text}"  # A statement to a real server stays in one piece.
+    elif step.kind is StepKind.DELIVER:
         text = text.removeprefix("deliver ")
     elif step.kind is StepKind.DUPLICATE:
         text = f"the network duplicates {text.removeprefix('duplicate ')}"

@@ -16,6 +16,7 @@ from checker.model.faults.write_faults import WRITE_FAILED, FaultMark
 from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges, waiting_lines
 from checker.traces.lines import fold_text
+from checker.traces.quotes import source_quotes
 from checker.traces.trace import FAULTS_END, ActorLog, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
 from checker.views.diagram import build_diagram
@@ -322,3 +323,19 @@ def test_a_hang_leaves_out_a_line_at_which_the_healthy_nodes_wait_too(stuck, cou
     steps = tuple(TraceStep(StepKind.LOCAL, "go", actor, after={actor: {}}, source=source) for actor in "ab")
 
     assert len(hang_lines(Trace("", ("a", "b"), {}, steps, about={"waiting": stuck}))) == count
+
+
+def test_a_statement_to_a_real_server_stays_in_one_piece():
+    messages = {1: SentMessage(1, "a", "db", "SELECT 1 FROM keys", place="app.py:7")}
+
+    assert plain_event(TraceStep(StepKind.DELIVER, "deliver", "db", 1), messages) == "a -> db: SELECT 1 FROM keys"
+
+
+def test_an_early_answer_of_a_raft_quotes_its_return(tmp_path):
+    (file := tmp_path / "node.py").write_text("log.append(command)\nreturn True\n")
+    source = LazySource(found=StepSource(executed=tuple(PythonLine(str(file), number, "put") for number in (1, 2))))
+    step = TraceStep(StepKind.LOCAL, "command", "a", outputs=("ok",), own=(None, None), source=source)
+
+    quotes = source_quotes(Trace("", ("a",), {}, (step,), Violation("linearizable", "too early", 1)))
+
+    assert [quote.texts() for quote in quotes] == [["node.py:2 in put: return True"]]
