@@ -9,14 +9,19 @@ from __future__ import annotations
 
 import _socket
 import asyncio
+import datetime
 import importlib
 import inspect
 import io
+import itertools
 import os
+import random
 import signal
 import socket
 import sys
+import time
 import traceback
+import types
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
@@ -26,6 +31,8 @@ from typing import Any, Final, NoReturn
 
 from checker.errors import CannotCheckError
 from checker.model.support.machine import end_with_parent
+from checker.objects.ground.clock import START
+from checker.objects.ground.redirects import change_of, referrers
 
 _STARTS: Final = ("subprocess.Popen", "os.system", "os.exec", "os.posix_spawn")
 
@@ -84,6 +91,7 @@ def _live(function: Callable[[], Any], port: int, private: Path, parent: int, fa
         end_with_parent(parent)
         sys.stdout = io.StringIO()  # The report may be JSON.
         _divert_libpq(divert)
+        _fix_time_and_chance()
         for name, method in {"connect": connect, "connect_ex": connect, "setsockopt": set_option}.items():
             setattr(socket.socket, name, method)
         vars(socket)["getaddrinfo"] = lambda _host, port, *_given, **_named: [
@@ -95,6 +103,35 @@ def _live(function: Callable[[], Any], port: int, private: Path, parent: int, fa
     except BaseException as error:
         fail(f"failed:\n{''.join(traceback.format_exception(error, limit=-6, chain=False)).rstrip()}")
     os._exit(0)
+
+
+def _fix_time_and_chance() -> None:
+    """Let the setup write the same data each time, in the second before a run. The real date is in a node's future."""
+    readings = itertools.count()
+
+    def wall_time() -> float:
+        return START - 1 + next(readings) / 1e6
+
+    def now(kind: Any, tz: Any = None) -> Any:
+        return kind.fromtimestamp(wall_time(), tz)
+
+    def replace(owner: Any, name: str, replacement: Any) -> None:
+        change_of(owner, name, lambda _real: replacement).make()
+
+    methods: dict[str, Callable[..., Any]] = {
+        "now": now,
+        "utcnow": lambda kind: now(kind, datetime.UTC).replace(tzinfo=None),
+        "today": lambda kind: kind.fromtimestamp(wall_time()),
+    }
+    for found in referrers(datetime.datetime, datetime.date):  # such as the `default=datetime.now` of a column
+        if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
+            replace(types.SimpleNamespace(it=found), "it", partial(methods[found.__name__], found.__self__))
+    for name, method in methods.items():
+        replace(datetime.date if name == "today" else datetime.datetime, name, classmethod(method))
+    replace(time, "time", wall_time)
+    replace(time, "time_ns", lambda: round(wall_time() * 1e6) * 1000)
+    replace(os, "urandom", random.Random("setup").randbytes)
+    random.seed(0)
 
 
 def _divert_libpq(divert: Callable[[dict[str, Any]], dict[str, Any]]) -> None:

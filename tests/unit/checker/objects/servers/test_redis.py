@@ -1,6 +1,11 @@
 """The real Redis in lock step."""
 
+import datetime
 import hashlib
+import random
+import secrets
+import time
+import uuid
 
 import pytest
 import redis
@@ -8,6 +13,7 @@ import redis
 from checker import Redis
 from checker.errors import CannotCheckError
 from checker.model.system import Local
+from checker.objects.ground.clock import START
 from checker.objects.servers.lockstep import RealServer
 
 from .talking import Play, Talk
@@ -136,3 +142,17 @@ def test_a_whole_reply_spares_the_look_at_the_process_and_changes_nothing(monkey
     talk.repeat()
 
     assert True in answers and "b: reply [message, c, 2]" in last
+
+
+def stamp(default=datetime.datetime.now):
+    times = time.time(), default().timestamp(), datetime.datetime.now(datetime.UTC).timestamp()
+    drawn = uuid.uuid4(), secrets.token_hex(), random.random()
+    with redis.Redis() as client:
+        client.rpush("k", *map(str, (*times, datetime.date.today().year, *drawn)))
+
+
+def test_a_setup_function_runs_just_before_the_simulated_time_and_repeats():
+    first, second = (Talk(Redis(stamp)).query("LRANGE", "k", 0, -1) for _ in range(2))
+
+    assert first == second and first[3] == b"2001"
+    assert START - 1 <= float(first[0]) < float(first[1]) < float(first[2]) < START
