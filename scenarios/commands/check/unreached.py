@@ -70,14 +70,15 @@ def unreached_in(file: str, source: bytes, ran: Set[int]) -> Iterator[UnreachedC
     def lines_of(block: Sequence[ast.stmt]) -> set[int]:
         return {line for one in block for line in range(one.lineno, (one.end_lineno or 0) + 1) if line in executable}
 
-    def visit(node: ast.AST, function: str) -> Iterator[UnreachedCode]:
+    def visit(node: ast.AST, function: str, owner: str = "") -> Iterator[UnreachedCode]:
         definition = node if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) else None
-        function = definition.name if definition else function
+        function = owner + definition.name if definition else function
+        owner = f"{node.name}." if isinstance(node, ast.ClassDef) else ""  # a subclass may have the same methods
         for part in "body", "orelse", "finalbody":
             block = [one for one in getattr(node, part, ()) if lines_of([one]) and not _does_nothing(one)]
             for is_unreached, group in groupby(block, lambda one: ran.isdisjoint(lines_of([one]))):
                 if not is_unreached:
-                    yield from (code for statement in group for code in visit(statement, function))
+                    yield from (code for statement in group for code in visit(statement, function, owner))
                 elif function:
                     lines = lines_of(list(group))
                     whole = definition if lines == lines_of(block) else None

@@ -76,7 +76,9 @@ def test_a_pass_names_the_largest_code_first_and_writes_the_lines_that_ran(tmp_p
     data = CoverageData(tmp_path / "out/data")
     data.read()
 
-    assert "  never ran: compact (store.py:18), store.py:15 in put, store.py:27 in in_worker\n" in done.stdout
+    assert (
+        "  never ran: Store.compact (store.py:18), store.py:15 in Store.put, store.py:27 in in_worker\n" in done.stdout
+    )
     assert {*data.lines(str(tmp_path.resolve() / "store.py"))} & {*range(12, 21)} == {12, 13, 14, 16, 18}
 
 
@@ -122,7 +124,7 @@ if __name__ == "__main__":
 def test_the_end_of_a_preempted_thread_hides_no_lines(tmp_path):
     done = check(tmp_path, "--workers", "1", "--runs", "60", "-v", source=THREADS)
 
-    assert "never ran: unused" in done.stdout
+    assert "never ran: Counter.unused" in done.stdout
 
 
 def test_a_random_simulation_does_not_claim_that_it_missed_no_state(tmp_path):
