@@ -40,7 +40,7 @@ class WindowSurvey:
         self.forget_reads()
 
     def forget_reads(self) -> None:
-        """Begin with another thread. A window that spans a wait needs no preemption."""
+        """Begin with another thread."""
         self._site, self._reads, self._unguarded, self._lines = "", set[str](), set[str](), 0
 
     def see_line(self, thread: NodeThread, frame: types.FrameType, *, holds_lock: bool) -> None:
@@ -49,6 +49,8 @@ class WindowSurvey:
         if self._lines > MOST_LINES:
             return
         reads, writes = _accesses(frame.f_code)[frame.f_lineno]
+        if self._lines == 1:  # After a wait, such as that for a response, a rival can come before the thread's lock.
+            self._reads = _reads_above(frame)
         if self._reads and not holds_lock:
             self._site, self._unguarded = thread.site(frame), self._reads.copy()
         self._shared |= writes
@@ -56,6 +58,12 @@ class WindowSurvey:
             self.found[self._site] = holds_lock
             self.forget_reads()  # A preemption here also separates those reads from the later writes.
         self._reads |= reads
+
+
+def _reads_above(frame: types.FrameType) -> set[str]:
+    """Return the names that the function of *frame* reads in its earlier lines."""
+    lines = _accesses(frame.f_code).items()
+    return {name for line, (reads, _) in lines if line and line < frame.f_lineno for name in reads}
 
 
 @lru_cache(maxsize=4096)

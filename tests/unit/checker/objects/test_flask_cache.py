@@ -4,7 +4,7 @@ import inspect
 
 import pytest
 
-from checker import Bounds, check
+from checker import Bounds, Unbounded, check
 from checker.model.system import Deliver
 from examples import flask_cache
 from tests.differential.network.runs import Run
@@ -38,3 +38,12 @@ def test_a_complete_search_finds_the_race_and_passes_the_mended_cache(system, ve
 
     assert report.verdict == verdict, str(report)
     assert [violation.property for violation in report.violations] == ["no_stale_copy"] * (verdict == "fail")
+
+
+def test_random_simulation_aims_at_the_lock_behind_the_request():
+    faults = dict.fromkeys(["failed_calls", "disconnects", "restarts", "power_failures"], 0)
+    strategy = Unbounded(runs=50, workers=1)
+
+    report = check(flask_cache.caches, properties=[flask_cache.no_stale_copy], bounds=Bounds(faults), strategy=strategy)
+
+    assert [violation.property for violation in report.violations] == ["no_stale_copy"]
