@@ -444,12 +444,17 @@ def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str) -> 
 
 
 def _share_of_a_pass(sampling: Sampling) -> float:
-    """Return how far the runs have come with the demand of a pass that they are furthest from."""
+    """Return the part of the events of a pass that the runs have had, or 0 if that is unknown.
+
+    The core adds nothing to the coverage, so each of the two still needs its own events.
+    """
     shares = [sampling.coverage[name] / least for name, least in sampling.least_coverage.items()]
-    shares = shares or [sampling.runs / sampling.least_runs]
-    return min(
-        [*shares, sampling.core.ended / sampling.core.plans] if sampling.core and sampling.core.plans else shares
-    )
+    covered = min(shares or [sampling.runs / sampling.least_runs])
+    if not (sampling.core and sampling.core.plans and covered):
+        return covered
+    ended = (sampling.core.ended + sampling.core.not_exercised) / sampling.core.plans
+    in_core = sampling.strategies.get("core", {}).get("events", 0) / max(1, sampling.events)
+    return ended and 1 / (in_core / ended + (1 - in_core) / min(1, covered))
 
 
 def _wrapped(title: str, names: list[str]) -> Iterator[str]:

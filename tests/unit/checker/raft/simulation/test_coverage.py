@@ -220,10 +220,11 @@ def test_the_first_runs_follow_their_scenarios_to_the_end(monkeypatch):
     assert taken == planned
 
 
-@pytest.mark.parametrize(("crashes", "ended", "seconds"), [(10, 60, 90), (30, 10, 180), (0, 60, None)])
+@pytest.mark.parametrize(("crashes", "ended", "seconds"), [(10, 60, 60), (30, 10, 110), (10, 10, 140), (0, 60, None)])
 def test_the_next_step_estimates_the_time_of_a_pass(crashes, ended, seconds):
     core = CoreCoverage(60, ended, {}, (), True, 0, 0, 200, ended)
     sampling = Sampling(seed=0, coverage={"crashes": crashes}, least_coverage={"crashes": 30}, core=core)
+    sampling = evolve(sampling, events=1_000, strategies={"core": {"runs": ended, "events": 500}})
     report = evolve(report_without_runs(sampling, 29), limits_hit=("max_time_s",))
 
     advice = next_without_bounds(report, sampling, "--limit")
