@@ -47,7 +47,7 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, ori
 
     *origin* has the header lines about the command. Raise ValueError if no scenario can show the run.
     """
-    setup = own_dialect(_header_of_variant(failure, header), "")
+    setup = own_dialect(_header_of_variant(failure, header), "", {failure.property} & {"persistence"})  # as its file
     name, keys = _name_in_header(setup, failure.property), ("eventually", "invariant")
     # The file leaves out the user's other properties, whose bugs must not fail it.
     setup.references = [(key, one) for key, one in setup.references if key not in keys or property_name(one) == name]

@@ -31,7 +31,7 @@ ADAPTED_RAFT: Final = evolve(
     },
     checks=(*ANY_RAFT.checks, checks.check_store_commands, check_portability, check_features),
     lints=(lint_replacements,),
-    needs_of=lambda node: {*checks.needs_of(node)} & {"progress", "joint", "learners"},
+    needs_of=lambda node: {*checks.needs_of(node)} & {"progress", "joint", "learners", "persistence"},
     events=_EVENTS,
     invariants=(*ANY_RAFT.invariants, "applied_once", *RULE_NAMES),
     facets=("state", "log", "messages", "clients"),

@@ -14,7 +14,10 @@ from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.run import Found
 from examples import small_raft
+from scenarios.commands.check.counterexamples import scenario_of_system
+from scenarios.language.loaded import Header
 from scenarios.raft.adapter.dialect import AdaptedRaft
+from scenarios.runner import run_file
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.checker.raft.simulation.core_runs import failures_of
 
@@ -241,3 +244,24 @@ def test_the_rule_of_persistence_names_the_missing_sync(program, lacking):
     )
 
     assert f"no fsync of the {lacking} has succeeded" in report.violations[0].reason
+
+
+unsynced = adapted(SyncsNoDirectory, servers=3)
+
+
+def test_a_line_that_names_the_rule_of_persistence_checks_it(tmp_path):
+    path = tmp_path / "rule.scenario"
+    path.write_text(f"scenario: rule\nsystem: {__name__}:unsynced\n\nelect s1\nexpect persistence\n")
+
+    (result,) = run_file(path).instances
+
+    assert (result.verdict, result.cause_signature.check) == ("fail", "persistence")
+
+
+def test_the_saved_counterexample_of_that_rule_fails(tmp_path):
+    rules, path = [one for one in unsynced.rules if one.name == "persistence"], tmp_path / "saved.scenario"
+    (failure,) = check(unsynced, bounds=Bounds({"timeouts": 1}), properties=rules).violations
+
+    path.write_text(scenario_of_system(failure, Header(system=f"{__name__}:unsynced"), path, {}))
+
+    assert run_file(path).instances[0].cause_signature.check == "persistence"
