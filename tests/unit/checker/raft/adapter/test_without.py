@@ -24,19 +24,20 @@ from tests.unit.checker.raft.adapter import deployed_rafts
 adapt = partial(RaftAdapter, cluster, server=server)
 PLAIN = {"any_role", "strict_recovery", "clock"}
 DISK = {"crash_points", "disk_faults"}
+FILES = DISK | {"partial_writes"}
 
 
 @pytest.mark.parametrize(
     ("arguments", "names", "restart", "lacking"),
     [
-        ({}, PLAIN | DISK, "power_failure", {}),
+        ({}, PLAIN | FILES, "power_failure", {}),
         ({"events": {"restart": None}}, PLAIN, None, {}),
-        ({"events": {"restart": "restart"}}, PLAIN | DISK, "restart", {"power_failures": "events= without `restart`"}),
+        ({"events": {"restart": "restart"}}, PLAIN | FILES, "restart", {"power_failures": "events= without `restart`"}),
         ({"without": [*DISK, "power_failures"]}, PLAIN, "restart", {}),
-        ({"reply": dict}, PLAIN | DISK, "power_failure", {"answers": "the field `open_requests`"}),
-        ({"reply": dict, "without": ["answers"]}, PLAIN | DISK, "power_failure", {}),
-        ({"server": lambda s: server(s) | {"open_requests": []}}, PLAIN | DISK | {"answers"}, "power_failure", {}),
-        ({"habits": ["unguarded_commands"]}, DISK | PLAIN - {"any_role"}, "power_failure", {}),
+        ({"reply": dict}, PLAIN | FILES, "power_failure", {"answers": "the field `open_requests`"}),
+        ({"reply": dict, "without": ["answers"]}, PLAIN | FILES, "power_failure", {}),
+        ({"server": lambda s: server(s) | {"open_requests": []}}, PLAIN | FILES | {"answers"}, "power_failure", {}),
+        ({"habits": ["unguarded_commands"]}, FILES | PLAIN - {"any_role"}, "power_failure", {}),
     ],
 )
 def test_an_adapter_gets_the_faults_and_demands_that_it_supports(arguments, names, restart, lacking):
