@@ -138,7 +138,7 @@ def _parts_of_class(kind: type) -> Iterable[object]:
     own = [value for name, value in vars(kind).items() if name not in _IGNORED]
     if origin_of(kind.__module__) == "standard":  # only a patch matters, or a class that `type(...)` has made there
         bases = (base for base in kind.__mro__[1:] if origin_of(base.__module__) != "standard")
-        return *filter(_is_foreign_function, own), *bases
+        return *filter(_may_be_a_patch, filter(_is_foreign_function, own)), *bases
     return type(kind), *kind.__bases__, *own
 
 
