@@ -65,7 +65,7 @@ class ChecksAFlag(threaded_raft.Server):
 def test_validation_on_live_nodes_learns_the_same_as_on_saved_states(program):
     raft = adapt(small_raft, program)
 
-    live = run_trial(raft.stepper, raft.features, raft.live)
+    live = run_trial(raft.stepper, raft.features, raft.probes.live)
 
     assert not any(view.commit for view in raft.stepper.reader._servers.values()), "it fell back to saved states"
     assert live == run_trial(raft.stepper, raft.features)
@@ -78,7 +78,7 @@ def test_only_a_callback_that_always_campaigns_is_the_election_timer(program, na
 
 
 def test_running_threads_give_the_trace_of_replays_with_far_fewer_events(result_of, monkeypatch):
-    file, events, handle = "persistence/acknowledged_entry_survives", Counter(), NodeDriver.handle
+    file, events, handle = "persistence/replaced_entries_stay_replaced", Counter(), NodeDriver.handle
     monkeypatch.setattr(NodeDriver, "handle", lambda driver, *rest: events.update([driver]) or handle(driver, *rest))
     fast, slow = (adapt(threaded_raft, threaded_raft.Server) for _ in range(2))
     fast.validate()
