@@ -7,7 +7,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from checker.errors import USER_ERRORS, CannotCheckError, NondeterminismError, UsageError
 from checker.model.channels import ExactMessage
@@ -194,7 +194,8 @@ class SavedNodes(LiveNodes):
         slot = (actor, id(state)) if self._keeps_all else actor
         if slot not in self._known or self._known[slot][0] is not state:
             self._known[slot] = state, {}
-        known, key = self._known[slot][1], (ExactMessage(event), may_hold, only_choice(), OUTCOME_LIMIT.named.get())
+        known = self._known[slot][1]
+        key = key_in(known, (ExactMessage(event), may_hold, only_choice()))
         if key in known:
             return known[key]
         self.computed += 1
@@ -210,6 +211,15 @@ class SavedNodes(LiveNodes):
         may_hold = isinstance(chooser, str) and is_extra_outcome(chooser)
         with OUTCOME_LIMIT.keeping(chooser):
             return _choose(self.outcomes(actor, state, event, may_hold=may_hold), chooser)
+
+
+def key_in(known: Mapping[Any, Outcomes], key: Hashable) -> Hashable:
+    """Return the key of a step's outcomes in *known*. An outcome that is named, and missing under *key*, gets its own.
+
+    A scenario looks at a step before it names an outcome, and to compute that step again would replay its node.
+    """
+    named = OUTCOME_LIMIT.named.get()
+    return key if not named or any(one.step.choice == named for one in known.get(key, ())) else (key, named)
 
 
 class UncheckedNodes(LiveNodes):

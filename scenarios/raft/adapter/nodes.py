@@ -9,14 +9,14 @@ from weakref import WeakKeyDictionary
 
 from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD, only_choice
-from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, NAMED_CALL, OUTCOME_LIMIT, PREEMPTION
+from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, NAMED_CALL, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import ActorId, Event, Local, State
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter import RaftAdapter
 from checker.raft.features import FAIL_CALL
-from checker.runs.nodes import SavedNodes
+from checker.runs.nodes import SavedNodes, key_in
 
 _KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[Hashable, Outcomes]] = WeakKeyDictionary()
 
@@ -47,8 +47,8 @@ class AdaptedNodes(SavedNodes):
         return tuple(one for one in found if one.step.choice == name)
 
     def _key(self, actor: ActorId, state: State, event: Event) -> Hashable:
-        names = NAMED_CALL.get(), only_choice(), OUTCOME_LIMIT.named.get()
-        return actor, state, event, self.may_pause, self.fails_any_call, names
+        key = actor, state, event, self.may_pause, self.fails_any_call, NAMED_CALL.get(), only_choice()
+        return key_in(self._shared or {}, key)
 
     def outcomes(self, actor: ActorId, state: State, event: Event, *, may_hold: bool) -> Outcomes:
         if may_hold or self._shared is None:
