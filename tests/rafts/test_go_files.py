@@ -90,6 +90,24 @@ def test_a_power_failure_undoes_what_was_not_synced(script, files, probe):
     assert after_restart(probe, do(STORED), do(script)) == files
 
 
+@pytest.mark.parametrize(
+    ("script", "content"),
+    [
+        ("write_page a x; append_synchronously a y", "old" + "\0" * 4093 + "xxxy"),
+        ("write_page a x; write_with_sync_flag a y", "old" + "\0" * 4093 + "xxxy"),
+        ("write_page a x; overwrite_synchronously a n", "nld" + "x" * 4093 + "\0\0\0"),
+        ("write_page a x; append_synchronously a y; sync a", "old" + "x" * 4096 + "y"),
+        ("write_page a x; sync a; append_synchronously a y", "old" + "x" * 4096 + "y"),
+        ("write a x; append_synchronously a", "old"),
+        ("write a x; append_synchronously a y; write a z", "oldxy"),
+        ("overwrite a n; truncate a 1; allocate a 4096; append_synchronously a y", "o" + "\0" * 4095 + "y"),
+    ],
+    ids=range(8),
+)
+def test_a_synchronous_write_stores_only_its_own_pages_and_the_size(script, content, probe):
+    assert after_restart(probe, do(STORED), do(script)) == {"a": content}
+
+
 def test_the_files_that_come_back_have_faults_again(probe):
     first = do("mkdir d; create d/a; write d/a old; sync d/a; remove d")
 

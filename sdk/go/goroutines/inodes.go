@@ -111,6 +111,31 @@ func (i *inode) sync(changes int) {
 	}
 }
 
+// syncPages stores what a synchronous write does: its own pages, and the size that the file has after so many changes.
+// Earlier writes to other pages stay unsynced. It returns the number of changes that are now durable as a whole.
+func (i *inode) syncPages(changes int, start, end int64) (durable int) {
+	earlier, size := i.undoLog[:min(len(i.undoLog), max(0, changes-i.synced))], i.size
+	if len(earlier) < len(i.undoLog) {
+		size = i.undoLog[len(earlier)].size
+	}
+	durable = i.synced + len(earlier)
+	least := size // no data comes back that a truncation has cut off
+	for at, saved := range slices.Backward(earlier) {
+		for page, content := range saved.pages {
+			if first := page * pageBytes; first >= least || first < end && start < first+pageBytes {
+				delete(saved.pages, page)
+			} else {
+				saved.pages[page], durable = content[:min(int64(len(content)), least-first)], i.synced+at
+			}
+		}
+		if earlier[at].size, earlier[at].end = size, min(saved.end, least); len(saved.pages) == 0 {
+			earlier[at].end = 0 // nothing is left to tear
+		}
+		least = min(least, saved.size)
+	}
+	return durable
+}
+
 // failSync drops the unsynced pages.
 func (i *inode) failSync() {
 	if !shared.FailedSyncLosesData {
@@ -147,7 +172,7 @@ func (i *inode) crash(part string, keep keeper) (loss string) {
 		return ""
 	case kept == 0:
 		loss = "loses " + part
-	case kept < len(i.undoLog):
+	case slices.ContainsFunc(i.undoLog[kept:], func(saved undo) bool { return len(saved.pages) > 0 || saved.size != i.size }):
 		loss = "loses the last " + part
 	}
 	for _, saved := range slices.Backward(i.undoLog[kept:]) {

@@ -27,6 +27,7 @@ const (
 
 	workingFolder, keepSize         = -100, 1 // AT_FDCWD and FALLOC_FL_KEEP_SIZE
 	openFileLock, awaitOpenFileLock = 37, 38  // F_OFD_SETLK and F_OFD_SETLKW
+	syncFlags                       = 2 | 4   // RWF_DSYNC and RWF_SYNC
 )
 
 // systemCall is a call of the service that has not happened yet. See overlay/syscalls.go.txt.
@@ -280,12 +281,13 @@ func (c fileCall) write(file *inode) (uintptr, syscall.Errno) {
 	if file.dataEnd = max(file.dataEnd, end); c.node.faults.hasStarted {
 		saved.start, saved.end = start, start+int64(written)
 	}
-	if c.log(file, saved); flags&syscall.O_DSYNC != 0 { // O_SYNC includes this bit
+	hasSyncFlag := c.Number() == sysPwritev2 && c.integer(5)&syncFlags != 0
+	if c.log(file, saved); written > 0 && (flags&syscall.O_DSYNC != 0 || hasSyncFlag) { // O_SYNC includes this bit
 		changes := file.changes()
 		if c.node.faults.tearsWrites && failure == 0 { // the power can fail before such a write returns
 			c.await(false, "sync of "+c.shown(file.path))
 		}
-		c.sync(file, changes)
+		c.sync(file, file.syncPages(changes, start, start+int64(written)))
 	}
 	return written, 0
 }

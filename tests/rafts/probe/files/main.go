@@ -67,6 +67,12 @@ func (p *probe) do(verb, name, argument string) (err error) {
 		return failure(p.file(name).WriteString(strings.Repeat(argument, 4096)))
 	case "overwrite":
 		return failure(must(os.OpenFile(p.path(name), os.O_WRONLY, 0)).WriteAt([]byte(argument), 0))
+	case "append_synchronously":
+		return failure(must(os.OpenFile(p.path(name), os.O_WRONLY|os.O_APPEND|os.O_SYNC, 0)).WriteString(argument))
+	case "overwrite_synchronously":
+		return failure(must(os.OpenFile(p.path(name), os.O_WRONLY|syscall.O_DSYNC, 0)).WriteString(argument))
+	case "write_with_sync_flag":
+		return failure(unix.Pwritev2(p.descriptor(name), [][]byte{[]byte(argument)}, -1, unix.RWF_DSYNC))
 	case "write_from_stack":
 		data := [2]byte{argument[0], argument[1]}
 		return failure(syscall.Write(p.descriptor(name), data[:]))
