@@ -43,11 +43,6 @@ SYNC_GAP: Final = untried(
     "the fault `failed_sync_loses_data` tries that",
     Remedy.CODE,
 )
-MAP_SYNC_GAP: Final = untried(
-    "a sync of a memory map failed, and Linux may have dropped its data; that was not tried, because the code may have "
-    "written the data again through a buffer such as a memoryview",
-    Remedy.CODE,
-)
 RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: the fault `faults_in_restarts` tries that"
 )
@@ -134,20 +129,16 @@ def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int
 
 
 def sync_point(file: disk.File | None, path: str, *part: int) -> None:
-    """Raise OSError if the sync of *file*, or with None that of a folder, must fail. *part* is its start and its end.
-
-    A write through a buffer of a map cannot be seen if it changes no byte. A file with such a buffer therefore loses no
-    data, or code that writes it again would be blamed.
-    """
+    """Raise OSError if the sync of *file*, or with None that of a folder, must fail. *part* is its start and end."""
     node, memory = RUNNING.node, RUNNING.node.memory
     if write_fails("sync", path):
         if not node.failed_sync_loses_data:
             memory.has_failed_sync = True
         elif file is None:  # Another thread would get the error too, so its success must store its own changes.
             memory.dropped_folders = tuple(sorted({*memory.dropped_folders, (path, node.is_in_thread)}))
-        elif any(one is not None and one.lends(file) for one in (reference() for reference in memory.maps)):
-            node.gaps.add(MAP_SYNC_GAP)
         else:
+            is_lent = any(one is not None and one.lends(file) for one in (reference() for reference in memory.maps))
+            disk.set_or_forget(file, "may_be_rewritten", is_lent or (file.may_be_rewritten and bool(file.dropped)))
             file.drop_dirty_pages(*part)
         disk.fail(errno.EIO, hint=INJECTED)
     if memory.has_failed_sync and node.crash_image is None:

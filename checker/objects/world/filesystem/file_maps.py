@@ -5,20 +5,22 @@ from __future__ import annotations
 import errno
 import mmap
 import os
+import struct
 import weakref
 from collections.abc import Iterator
 from inspect import BufferFlags
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, StandIn, redirect_constructor
+from checker.objects.ground.redirects import RUNNING, StandIn, original, redirect, redirect_constructor, redirect_method
 from checker.objects.world import disk
 from checker.objects.world.filesystem.file_calls import ACCESS
 from checker.objects.world.guard import refuse
-from checker.objects.world.write_faults import MAP_SYNC_GAP, crash_point, sync_point
+from checker.objects.world.write_faults import crash_point, sync_point
 
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
 _READS, _WRITES = getattr(mmap, "PROT_READ", 1), getattr(mmap, "PROT_WRITE", 2)
 _ALL: Final = slice(None)
+_PACK_INTO: Final = struct.Struct.pack_into
 
 
 class MemoryMap(StandIn, bytearray):
@@ -78,8 +80,7 @@ class MemoryMap(StandIn, bytearray):
     def __buffer__(self, flags: int) -> memoryview:
         may_write = flags & BufferFlags.WRITABLE or flags == BufferFlags.FULL_RO  # `memoryview` asks for the latter
         if may_write and self._is_shared and not self._is_read_only and self._file.dropped and RUNNING.is_here:
-            RUNNING.node.gaps.add(MAP_SYNC_GAP)
-            self._file.make_dirty(self._offset, self._offset + len(self._seen))
+            self._file.may_be_rewritten = True
         return super().__buffer__(flags)
 
     def __bytes__(self) -> bytes:
@@ -91,6 +92,7 @@ class MemoryMap(StandIn, bytearray):
             old, start = self._file.data, self._offset
             self._seen = bytes(self)
             self._file.data = (old[:start] + self._seen + old[start + len(self._seen) :])[: len(old)]
+            self._file.note_changes(old)
 
     def load_changes(self) -> None:
         """Take over what has changed in the file."""
@@ -268,6 +270,22 @@ def _file_to_map(fileno: int, length: int, offset: int, *, writes: bool) -> disk
     return target.file
 
 
+def _pack_into(*given: Any) -> None:
+    """Do what `pack_into` does, given a format or a `Struct`. A map with dropped pages learns which bytes it writes."""
+    is_struct = bool(given) and isinstance(given[0], struct.Struct)
+    real = _PACK_INTO if is_struct else original(struct.pack_into)
+    if len(given) < 3 or type(given[1]) is not MemoryMap or not given[1]._file.dropped:
+        real(*given)
+        return
+    layout, pages, offset, *values = given
+    real(layout, packed := bytearray(pages[:]), offset, *values)
+    start = offset + len(packed) * (offset < 0)
+    place = slice(start, start + (layout.size if is_struct else struct.calcsize(layout)))
+    pages[place] = packed[place]
+
+
 def install() -> None:
     """Put the node's maps in the place of the real ones."""
     redirect_constructor(mmap.mmap, MemoryMap)
+    redirect(struct.pack_into, _pack_into)
+    redirect_method(struct.Struct, "pack_into", _pack_into)

@@ -12,7 +12,7 @@ import pytest
 from checker import Bounds, ObjectSystem, check
 from checker.model.caveats import split_caveats
 from checker.objects.world.disk import EVICTION_GAP
-from checker.objects.world.write_faults import MAP_SYNC_GAP, SYNC_GAP
+from checker.objects.world.write_faults import SYNC_GAP
 from checker.workloads import Service
 from scenarios.runner import run_file
 
@@ -106,6 +106,33 @@ def assigns_the_end_again(pages):
 
 def packs_again(pages):
     struct.pack_into("5000s", pages, 0, RECORD)
+
+
+def packs_the_end_again(pages):
+    struct.pack_into("904s", pages, 4096, RECORD[4096:])
+
+
+def packs_the_start_again(pages):
+    struct.Struct("4096s").pack_into(pages, -len(pages), RECORD)
+
+
+def packs_both_again(pages):
+    packs_the_start_again(pages)
+    packs_the_end_again(pages)
+
+
+def reads_a_new_view(pages):
+    memoryview(pages).release()
+
+
+def assigns_to_the_map_again(view):
+    assigns_again(view.obj)
+
+
+def erases_and_assigns_again(view):
+    view[: len(RECORD)] = b"?" * len(RECORD)
+    view.obj.size()  # Each call of the map notices the changed bytes.
+    assigns_again(view)
 
 
 def unpacks(pages):
@@ -216,7 +243,12 @@ def test_without_the_fault_a_sync_after_a_failed_one_gets_a_warning(on_error, wa
         (MappedLog, assigns_the_end_again, "fail"),
         (MappedLog, assigns_again, "pass"),
         (MappedLog, packs_again, "pass"),
-        (ViewedLog, assigns_again, "pass"),
+        (MappedLog, packs_the_end_again, "fail"),
+        (MappedLog, packs_the_start_again, "fail"),
+        (MappedLog, packs_both_again, "pass"),
+        (ViewedLog, assigns_to_the_map_again, "pass"),
+        (ViewedLog, erases_and_assigns_again, "pass"),
+        (ViewedLog, stops, "pass"),
         (RenamedLog, id, "fail"),
         (RenamedLog, RenamedLog.replace, "pass"),
     ],
@@ -227,8 +259,13 @@ def test_a_retried_sync_of_a_map_or_a_folder_stores_only_what_was_written_again(
     assert (report.verdict, bool(report.marks["write_failed"])) == (verdict, True)
 
 
-def test_a_map_whose_writes_are_not_seen_gets_a_warning():
-    assert MAP_SYNC_GAP in search(system_of(ViewedLog, len)).not_explored
+@pytest.mark.parametrize(
+    ("store", "on_error"), [(ViewedLog, len), (ViewedLog, assigns_again), (MappedLog, reads_a_new_view)]
+)
+def test_a_retried_sync_of_a_map_is_unknown_if_a_view_may_have_written_the_same_bytes(store, on_error):
+    report = search(system_of(store, on_error))
+
+    assert (report.verdict, "assign the data to slices of the map" in report.not_explored) == ("unknown", True)
 
 
 def test_a_sweep_warns_too(tmp_path, monkeypatch):
