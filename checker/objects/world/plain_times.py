@@ -27,14 +27,10 @@ _MOST_BINARY_BYTES: Final = 1 << 14  # beside zeros; of more, only the text is r
 
 
 class PlainTime(NamedTuple):
-    """A possible time, and how far from a clock it may be. Any bytes look like a number, so theirs must be nearer.
-
-    is_doubtful: it was read from bytes, or is the later of two readings of a date without a time zone.
-    """
+    """A possible time, and how far from a clock it may be. Any bytes look like a number, so theirs must be nearer."""
 
     seconds: float
     reach_s: float = 400 * DAY_S
-    is_doubtful: bool = False
 
     def is_near(self, begun: float, now: float) -> bool:
         """Check whether it may come from a clock that has run from *begun* to *now*."""
@@ -57,8 +53,7 @@ def _times_in_text(text: str) -> list[PlainTime]:
     for written in _DATE.findall(text):
         with suppress(ValueError):
             date = datetime.datetime.fromisoformat(written)
-            early, late = sorted([date.timestamp(), date.replace(tzinfo=date.tzinfo or datetime.UTC).timestamp()])
-            found += [PlainTime(early), PlainTime(late, is_doubtful=True)]
+            found += map(PlainTime, [date.timestamp(), date.replace(tzinfo=date.tzinfo or datetime.UTC).timestamp()])
     return found
 
 
@@ -73,7 +68,7 @@ def _times_in_bytes(data: bytes) -> list[PlainTime]:
             for code, size in (("d", 8), ("Q", 8), ("I", 4)):
                 for start in range(min(size, len(view))):
                     numbers += view[start : len(view) - (len(view) - start) % size].cast(code)  # type: ignore[call-overload]  # a code in a variable
-        found += [PlainTime(time.seconds, 7 * DAY_S, True) for number in set(numbers) for time in times_in(number)]
+        found += [PlainTime(time.seconds, 7 * DAY_S) for number in set(numbers) for time in times_in(number)]
     return found
 
 

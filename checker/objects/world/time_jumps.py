@@ -40,9 +40,9 @@ PLAIN_TIME_GAP: Final = untried(
     "long ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a "
     "budget"
 )
-DEADLINE_GAP: Final = Caveat(
-    "the code keeps a deadline as a date, a rounded number or a string, and the search stopped following its timers "
-    'before that deadline: pass timer_budget="timeouts", and give that budget a bound',
+STOPPED_CLOCK_GAP: Final = Caveat(
+    "the code sends a time, or keeps one as a date, a number or a string, and the search stopped following its clock: "
+    'pass timer_budget="timeouts", give each event that sleeps a budget too, and give those budgets a bound',
     CaveatKind.MERGED,
 )
 _FAR_GAP: Final = untried(
@@ -107,12 +107,6 @@ def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
     if abs(node.now - START - node.memory.jumped_s) < 1e-6:
         return False
     return any(_is_of_a_clock(node, time) for time in times)
-
-
-def has_plain_deadline(node: Node, times: Iterable[PlainTime]) -> bool:
-    """Check whether one of *times* is ahead of a clock of *node*, by more than a rounding explains."""
-    clear = [time for time in times if not time.is_doubtful]
-    return any(time > node.now - lead_s + 1 for lead_s in (0, node.lead_s) for time in _of_clock(node, clear, lead_s))
 
 
 def has_sent_time(node: Node) -> bool:

@@ -128,10 +128,10 @@ class Stamped(Poller):
             await asyncio.sleep(1)
 
 
-def test_a_date_in_the_past_is_only_named():
+def test_a_date_in_the_past_rules_out_a_pass_too():
     report = search(Stamped)
 
-    assert report.verdict == "pass" and "keeps a time as a date" in report.not_explored
+    assert report.verdict == "unknown" and "timer_budget" in report.warnings[0]
 
 
 def in_file(encode, decode):
@@ -244,7 +244,60 @@ def test_sleeps_without_a_budget_end_and_name_the_stored_time():
 
     report = check(system, bounds=Bounds({}))
 
-    assert (report.states, "keeps a time as a date" in report.not_explored) == (1 + MAX_FREE_SLEEPS, True)
+    assert (report.states, report.verdict) == (1 + MAX_FREE_SLEEPS, "unknown")
+    assert "each event that sleeps" in report.warnings[0]
+
+
+CONVERSIONS = {
+    **PLACES,
+    "compressed": HIDDEN,
+    "seconds since a recent epoch": (lambda time: int(time) - 999_999_000, lambda kept: kept + 999_999_000),
+    "words": (time.ctime, lambda text: time.mktime(time.strptime(text))),
+}
+
+
+@pytest.mark.parametrize(
+    ("place", "offset_s"),
+    [
+        *((place, 0) for place in ("text", "date", "tuple", "struct", "seconds since a recent epoch", "words")),
+        *(("struct", 8), ("struct", 30 * 86_400), ("compressed", 8)),
+    ],
+)
+@pytest.mark.parametrize(("has_bug", "verdict"), [(True, "fail"), (False, "pass")])
+def test_free_timers_give_no_pass_while_a_converted_time_ages(place, offset_s, has_bug, verdict):
+    store, load = CONVERSIONS[place]
+
+    class Lease:
+        def __init__(self):
+            self.kept, self.is_late = store(time.time() + offset_s), False
+            self.wake()
+
+        def wake(self):
+            self.is_late = has_bug and time.time() > load(self.kept) + 8 - offset_s
+            asyncio.get_running_loop().call_later(1, self.wake)
+
+    async def make(_name, _node):
+        return Lease()
+
+    def search_timers(bounds, **named):
+        system = ObjectSystem(["it"], make, without=["faults_in_starts"], **named)
+        return check(system, properties=[lambda nodes: not nodes["it"].is_late], bounds=Bounds(bounds))
+
+    free, budgeted = search_timers({}), search_timers({"timeouts": 9}, timer_budget="timeouts")
+
+    assert (free.verdict, "timer_budget" in free.not_explored, budgeted.verdict) == ("unknown", True, verdict)
+
+
+@pytest.mark.parametrize("clock", [time.time, time.monotonic])
+def test_free_timers_give_a_pass_if_no_time_is_converted(clock):
+    async def renew(lease):
+        while True:
+            lease[:] = [clock() + 5, clock() > lease[0]]
+            await asyncio.sleep(0.3)
+
+    system = ObjectSystem(["it"], lambda *_: [clock() + 5, False], events={"renew": renew})
+
+    assert check(system, properties=[lambda nodes: not nodes["it"][1]], bounds=Bounds({"renew": 1})).verdict == "pass"
 
 
 def test_the_monotonic_clocks_of_two_nodes_are_unrelated():
