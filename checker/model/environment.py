@@ -11,7 +11,9 @@ from typing import Final, NamedTuple
 from checker.errors import UsageError
 
 ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
-ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
+RARE_DRAWS: Final = "random extremes"
+"""The next random numbers of a node often are the lowest or the highest of their range."""
+ENVIRONMENT_EVENT: Final = re.compile(rf"elapse [0-9]{{1,12}}ms|random seed [0-9]{{1,20}}|{RARE_DRAWS}")
 DRAWS_AT_START: Final = "draws at start"  # in `_named_environment`: the event `start` varies the numbers of `make`
 EXACT_CLOCK: Final = "elapse 0ms"
 """From this event on, a node's state includes its clock, even after timers without a budget."""
@@ -28,7 +30,7 @@ class Timeout(NamedTuple):
 
 def is_environment(kind: str) -> bool:
     """Check whether *kind* names one of these events."""
-    return kind.startswith((ELAPSE_PREFIX, SEED_PREFIX)) and ENVIRONMENT_EVENT.fullmatch(kind) is not None
+    return kind.startswith((ELAPSE_PREFIX, SEED_PREFIX, RARE_DRAWS)) and ENVIRONMENT_EVENT.fullmatch(kind) is not None
 
 
 def elapse_kind(milliseconds: int) -> str:

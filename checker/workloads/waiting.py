@@ -14,6 +14,9 @@ between the rounds, and then takes as many rounds again. A jump is like a pause 
 first and the overdue timers follow by deadline, so no timer fires that a tick would have restarted. A deadline that the
 code polls has no such protection, and `ServiceRecovery` repeats that wait with shorter jumps.
 
+A jump adds no random draws, although a day has so many that rare ones come, such as `random() < 0.001`. So the rounds
+after the jumps begin with extreme numbers.
+
 A jump adds no ticks, so it cannot end a timeout that the code counts. Before a wait fails, it therefore goes on with
 many rounds between two attempts, until the numbers in the nodes repeat.
 """
@@ -28,7 +31,7 @@ from random import Random
 from typing import Final
 
 from checker.model.abilities import abilities_of
-from checker.model.environment import elapse_kind
+from checker.model.environment import RARE_DRAWS, elapse_kind
 from checker.model.faults.without import left_out
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
@@ -217,7 +220,7 @@ class ServiceWaits:
             if (longest_ms := max(self.clock.timers.remaining_ms(), default=0)) > LONG_TIMER_SHARE * waited_ms:
                 has_jumped = True
                 yield from self._after_jumps([longest_ms])
-        if has_jumped:
+        if self._run.set_environment(RARE_DRAWS) or has_jumped:
             yield from self._with_backlog(count)
 
     def counting_rounds(self, until: Condition) -> Iterator[None]:
@@ -277,6 +280,7 @@ class ServiceWaits:
         count = self._service.recovery_rounds
         yield from self._with_backlog(count)
         yield from self._after_jumps([duration_ms // count + 1] * GRADUAL_MARGIN * count)
+        self._run.set_environment(RARE_DRAWS)
         yield from self._with_backlog(count)
 
     def _after_jumps(self, jumps_ms: Iterable[int]) -> Iterator[None]:

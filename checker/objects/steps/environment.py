@@ -6,12 +6,13 @@ import math
 from collections.abc import Collection
 from functools import lru_cache
 
-from checker.model.environment import EXACT_CLOCK, SEED_PREFIX, Timeout, elapsed_ms
+from checker.model.environment import EXACT_CLOCK, RARE_DRAWS, SEED_PREFIX, Timeout, elapsed_ms
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import START
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.calls import DEADLINE
 from checker.objects.world.node import Node
+from checker.objects.world.randomness import RARE_STEPS
 
 
 def timeouts_of(node: Node, own_events: Collection[str], *, in_order: bool) -> tuple[Timeout, ...]:
@@ -42,6 +43,9 @@ def _whole_ms(seconds: float) -> int:
 
 def set_environment(node: Node, kind: str) -> None:
     """Advance the clocks of *node*, or seed its random numbers."""
+    if kind == RARE_DRAWS:
+        node.memory.stream = (node.memory.stream or (0, 0))[0], -RARE_STEPS
+        return
     if (milliseconds := elapsed_ms(kind)) is None:
         node.memory.stream = int(kind.removeprefix(SEED_PREFIX)), 0
         return

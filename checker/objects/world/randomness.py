@@ -4,7 +4,8 @@
 * A generator that a step has seeded is part of the node's state, and gives its true sequence.
 * All other numbers are the same in the plain outcome of every step, so that a random timeout does not make every state
   a new one. Extra outcomes have a few other values. With `explore_random`, each value is an ordinary choice. After the
-  event `random seed`, each step gets new numbers from that seed.
+  event `random seed`, each step gets new numbers from that seed. The event `random extremes` makes the count of
+  those steps negative, and until it is 0 again, the other values are as likely as the usual one.
 
 A Raft's adapter fires timers at any time, and measures their lengths beforehand. So there, only the draws that decide
 something vary.
@@ -31,6 +32,7 @@ HUGE: Final = 10**9  # a range of this size is for names, not for timeouts
 LARGEST: Final = 1 - 2**-53  # that random() returns
 MAX_EXPLORED_BITS: Final = 8
 MAX_VARIED: Final = 10  # values of one draw; of more, only the first and the last are tried beside the usual one
+RARE_STEPS: Final = 60  # that draw, after the event `random extremes`
 _EXTREMES: Final = (1e-6, 1 - 1e-6)  # of random(); correct code may divide by it, or take its logarithm
 FIXED_GAP: Final = untried(
     "some random numbers took only a few of their values: the argument explore_random=True tries more of them"
@@ -152,12 +154,14 @@ def _is_explored() -> bool:
 def _varied(values: Sequence[T], usual: int, *, is_sample: bool = False) -> T:
     """Return values[usual], or another of the *values* in an extra outcome. Note it if some are never tried."""
     node, count, value = RUNNING.node, len(values), values[usual]
-    if node.memory.stream is not None:
+    if node.memory.stream is not None and node.memory.stream[1] >= 0:
         return value
+    others = [place for place in (range(count) if count <= MAX_VARIED else (0, count - 1)) if place != usual]
+    if node.memory.stream is not None:
+        return values[[usual, *others][_fixed_below(len(others) + 1)]]
     if not node.choices.is_open and (node.explores_random or node.keeps_writes_whole):
         node.gaps.add(_MAKE_GAP if node.explores_random else _START_GAP)
         return value
-    others = [place for place in (range(count) if count <= MAX_VARIED else (0, count - 1)) if place != usual]
     is_wanted = bool(others) and is_worth_varying(value, only_decisions=node.keeps_writes_whole)
     if is_wanted and not node.choices.is_open:
         node.choices.has_missed_draw = True

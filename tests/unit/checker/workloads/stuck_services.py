@@ -1,7 +1,10 @@
 """Services that miss a demand of the recovery check."""
 
 from checker import ObjectSystem
+from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
 from checker.workloads import Linearizable, Service
+from checker.workloads.recovery import ServiceRecovery
 
 
 class Permits:
@@ -47,6 +50,14 @@ def service(kind, names="a", probes=None, **options):
     system = ObjectSystem([*names], kind, kind.on_message)
     options = {"start": kind.start, "faults_at": [], "recovery_rounds": 20} | options
     return Service(system, Linearizable(Permits, ["give", "take 1", "take 2"], probes), nodes=["a"], **options)
+
+
+def recovers(service):
+    run = Run.of(service)
+    try:
+        return ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem() is None
+    finally:
+        run.nodes.close()
 
 
 def service_of(kind, *arguments, **options):

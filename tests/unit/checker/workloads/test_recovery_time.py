@@ -9,22 +9,11 @@ import pytest
 
 from checker import ObjectSystem, Unbounded, check
 from checker.errors import UsageError
-from checker.runs.run import Run
 from checker.simulation import portfolio
-from checker.simulation.recovery import FaultEnding
 from checker.workloads import Service, UniqueIds
-from checker.workloads.recovery import ServiceRecovery
 from checker.workloads.service import recovering
 from scenarios.runner.files import run_file
-from tests.unit.checker.workloads.stuck_services import CountedLease, Flickers, service_of
-
-
-def recovers(service):
-    run = Run.of(service)
-    try:
-        return ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem() is None
-    finally:
-        run.nodes.close()
+from tests.unit.checker.workloads.stuck_services import CountedLease, Flickers, recovers, service_of
 
 
 class TimerLease:
