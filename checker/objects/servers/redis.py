@@ -12,9 +12,11 @@ import os
 import re
 import shlex
 import signal
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
+
+import libvalkey
 
 from checker.errors import CannotCheckError, UsageError
 from checker.model.describing.description import shorten
@@ -150,12 +152,12 @@ class Redis(RealServer):
 
     def _ask(self, *words: object) -> Any:
         own = self._sessions[0]
-        own.send(_encode([word if isinstance(word, bytes) else str(word).encode() for word in words]))
+        own.send(libvalkey.pack_command(tuple(word if isinstance(word, bytes) else str(word) for word in words)))
         self._settle()
         data, own.received = own.received, b""
         if data[:1] in b"-":
             raise self._refusal(f"rejects a command of the setup or of a query: {data[1:].decode().strip()}")
-        return _decode(data, 0)[0]
+        return _decode(data)[0]
 
     def _look_at_clock(self) -> None:
         if any(session.deadline for session in self._sessions.values()):
@@ -170,7 +172,10 @@ class Redis(RealServer):
         return self._ask("EVAL_RO", _FORWARD, 0, *words)
 
     def _label(self, data: bytes, notes: Any) -> Label | None:
-        if not (commands := [words for words, _ in _commands(data)]):
+        commands = []
+        with suppress(libvalkey.ProtocolError):  # It may be the rest of a long command.
+            commands = [*filter(_is_command, _decode(data))]
+        if not commands:
             return None
         is_routine = all(_ROUTINE.fullmatch(words[0].upper()) for words in commands)
         # The arguments of a handshake may have a password.
@@ -182,35 +187,40 @@ class _RedisSession(RealSession):
     def __init__(self, server: Redis, number: int) -> None:
         super().__init__(server, number)
         self._aliases = server._aliases
+        self._commands = _reader()
         self._asked: list[bytes] = []  # the command that awaits its reply
         self._replies, self._is_routine = b"", True
         self._affects_others = False  # or they affect it, by other means than the data
 
     def has_last_answer(self) -> bool:
-        with suppress(ValueError):
-            return not self._affects_others and _decode(self.received, 0)[1] == len(self.received)
-        return False
+        return not self._affects_others and len(_decode(self.received)) == 1
 
     def advance(self, now: float) -> bool:
         if self.received:
             self._replies += self._masked(self.received)
             self._is_routine &= bool(self._asked and _ROUTINE.fullmatch(self._asked[0]))
             self.received, self._asked, self.deadline = b"", [], None
-        if not (self._asked or self.has_ended):
-            for words, end in _commands(self.inbox):
-                self._asked, self.inbox = [words[0].upper(), *words[1:]], self.inbox[end:]
-                self._affects_others |= bool(_BETWEEN_SESSIONS.match(b" ".join(words[:2]).upper()))
-                self.send(_encode(self._controlled(self._asked)))
-                if timeout_s := _timeout_s(self._asked):
-                    self.deadline = now + timeout_s + 0.002  # Redis counts whole milliseconds, and waits one more.
-                return True
-            if self.inbox[:1] not in b"*":
-                raise CannotCheckError(f"Redis got {self.inbox[:20]!r}: turn TLS off, and send commands as arrays")
+        if not (self._asked or self.has_ended) and (words := self._next_command()):
+            self._asked = [words[0].upper(), *words[1:]]
+            self._affects_others |= bool(_BETWEEN_SESSIONS.match(b" ".join(words[:2]).upper()))
+            self.send(libvalkey.pack_command(tuple(self._controlled(self._asked))))
+            if timeout_s := _timeout_s(self._asked):
+                self.deadline = now + timeout_s + 0.002  # Redis counts whole milliseconds, and waits one more.
+            return True
         if self._replies:
             text = "reply ready" if self._is_routine else _text(self._replies)  # It would name the server's version.
             self.outputs.append(Output("data", self.number, self._replies, Label(text, self._is_routine)))
             self._replies, self._is_routine = b"", True
         return False
+
+    def _next_command(self) -> list[bytes]:
+        """Return the words of the client's next command, or none if that is incomplete."""
+        data, self.inbox = self.inbox, b""
+        self._commands.feed(data)
+        with suppress(libvalkey.ProtocolError):
+            if (words := self._commands.gets()) is ... or _is_command(words):
+                return [] if words is ... else words
+        raise CannotCheckError(f"Redis got {data[:20]!r}: turn TLS off, and send commands as arrays")
 
     def _controlled(self, words: list[bytes]) -> list[bytes]:
         """Return a command with the same meaning as *words*, whose reply is the same in every process."""
@@ -285,10 +295,6 @@ def _timeout_s(words: list[bytes]) -> float:
 # --- the protocol -----------------------------------------------------------------------------------------------------
 
 
-class _ErrorReply(str):
-    __slots__ = ()
-
-
 def _hash(script: bytes) -> bytes:
     return hashlib.sha1(script, usedforsecurity=False).hexdigest().encode()
 
@@ -297,49 +303,33 @@ def _bulk(data: bytes) -> bytes:
     return b"$%d\r\n%s\r\n" % (len(data), data)
 
 
-def _encode(words: list[bytes]) -> bytes:
-    return b"*%d\r\n%s" % (len(words), b"".join(map(_bulk, words)))
+def _reader() -> libvalkey.Reader:
+    """Return a parser that gives `...` while a value is incomplete. hiredis would also become the parser of redis-py."""
+    return libvalkey.Reader(notEnoughData=..., convertSetsToLists=True)
 
 
-def _decode(data: bytes, start: int) -> tuple[Any, int]:
-    """Return the value at *start*, and its end. Raise ValueError if it is incomplete."""
-    end = data.index(b"\r\n", start) + 2
-    kind, line = data[start : start + 1], data[start + 1 : end - 2]
-    if kind == b"_" or (kind in b"$*" and line == b"-1"):
-        return None, end
-    if kind in b"$=!":
-        return data[end : end + int(line)], data.index(b"\r\n", end + int(line)) + 2
-    if kind in b"*~>%":
-        items = []
-        for _ in range(int(line) * (2 if kind == b"%" else 1)):
-            item, end = _decode(data, end)
-            items.append(item)
-        return items, end
-    return int(line) if kind == b":" else _ErrorReply(line.decode(errors="replace")) if kind == b"-" else line, end
+def _decode(data: bytes) -> list[Any]:
+    """Return the whole values with which *data* begins."""
+    (reader := _reader()).feed(data)
+    return [*iter(reader.gets, ...)]
 
 
-def _commands(data: bytes) -> Iterator[tuple[list[bytes], int]]:
-    """Yield each whole command with its end."""
-    end = 0
-    with suppress(ValueError):
-        while data.startswith(b"*", end):
-            words, end = _decode(data, end)
-            if words:
-                yield words, end
+def _is_command(value: Any) -> bool:
+    return isinstance(value, list) and {*map(type, value)} == {bytes}
 
 
 def _word(value: Any) -> str:
     if isinstance(value, list):
         return f"[{', '.join(map(_word, value))}]"
+    if isinstance(value, dict):
+        return f"{{{', '.join(f'{_word(key)}: {_word(item)}' for key, item in value.items())}}}"
     if not isinstance(value, bytes):
         return "nil" if value is None else str(value)
     return value.decode() if re.fullmatch(rb"[!-~]{1,80}", value) else shorten(repr(value)[1:], 80)
 
 
 def _text(data: bytes) -> str:
-    values, end = [], 0
-    while end < len(data):
-        value, end = _decode(data, end)
-        values += [value] * (value != b"QUEUED" or end == len(data))  # The reply to EXEC says more.
-    kind = "error" if _ErrorReply in map(type, values) else "reply"
+    *earlier, last = _decode(data)
+    values = [*(value for value in earlier if value != b"QUEUED"), last]  # The reply to EXEC says more.
+    kind = "error" if libvalkey.ReplyError in map(type, values) else "reply"
     return shorten(f"{kind} {' + '.join(map(_word, values))}", LONGEST_TEXT)

@@ -2,11 +2,12 @@
 
 from collections import deque
 
+import libvalkey
+
 from checker import ObjectSystem
 from checker.model.system import Deliver, Local
 from checker.objects.ground.clock import START
 from checker.objects.servers import postgres_wire as wire
-from checker.objects.servers import redis
 from checker.objects.servers.lockstep import Input
 
 
@@ -24,7 +25,7 @@ class Talk:
         return [f"{names[one.session]}: {one.label.text if one.label else one.kind}" for one in self.moment.outputs]
 
     def command(self, client, *words):
-        return self.give("data", client, redis._encode([str(word).encode() for word in words]))
+        return self.give("data", client, libvalkey.pack_command(words))
 
     def sql(self, client, text):
         if client not in self.sessions:

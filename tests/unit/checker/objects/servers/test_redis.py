@@ -91,6 +91,25 @@ def test_a_query_cannot_write():
         Talk(CACHE).query("DEL", "greeting")
 
 
+def test_replies_of_both_protocol_versions_read_as_values():
+    talk = Talk(CACHE)
+    talk.command("a", "HSET", "h", "k", "v")
+    talk.command("a", "ZADD", "z", "1.5", "m")
+    talk.command("b", "HELLO", 3)
+
+    lines = ("a HGETALL h", "b HGETALL h", "b ZSCORE z m", "b GET none", "b INCR h")
+
+    assert [talk.command(*line.split())[0].partition(" Operation")[0] for line in lines] == [
+        *("a: reply [k, v]", "b: reply {k: v}", "b: reply 1.5", "b: reply nil", "b: error WRONGTYPE")
+    ]
+
+
+@pytest.mark.parametrize("data", [b"\x16\x03\x01\x02\x00", b"PING\r\n", b":1\r\n", b"*1\r\n:1\r\n"])
+def test_bytes_that_are_no_command_are_refused(data):
+    with pytest.raises(CannotCheckError, match="turn TLS off, and send commands as arrays"):
+        Talk(CACHE).give("data", "a", data)
+
+
 def test_a_transaction_shows_only_its_results():
     def transact(_results):
         redis.Redis().pipeline().get("n").incr("n").execute()
