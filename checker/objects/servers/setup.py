@@ -15,6 +15,7 @@ import inspect
 import io
 import itertools
 import os
+import pickle
 import random
 import signal
 import socket
@@ -32,6 +33,7 @@ from typing import Any, Final, NoReturn
 from checker.errors import CannotCheckError
 from checker.model.support.machine import end_with_parent
 from checker.objects.ground.clock import START
+from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import change_of, referrers
 
 _STARTS: Final = ("subprocess.Popen", "os.system", "os.exec", "os.posix_spawn")
@@ -44,25 +46,34 @@ def run_setup(function: Callable[[], object], port: int, private: Path) -> None:
         pid = os.fork()
     if not pid:
         _live(function, port, private, parent, partial(_fail, writer))
+        _end(writer, 0, pickle.dumps(LINES.result()))
     os.close(writer)
     try:
         with os.fdopen(reader, "rb") as pipe:
-            problem = pipe.read().decode()
+            answer = pipe.read()
     except BaseException:
         os.kill(pid, signal.SIGKILL)
         raise
     finally:
         code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-    if code:
-        raise CannotCheckError(f"the setup of a server {problem or f'ended with the code {code}'}")
+    if code or not answer:
+        raise CannotCheckError(f"the setup of a server {answer.decode() or f'ended with the code {code}'}")
+    LINES.borrowed += pickle.loads(answer)
 
 
 def _fail(writer: int, problem: str) -> NoReturn:
-    os.write(writer, problem.encode(errors="replace"))
-    os._exit(1)
+    _end(writer, 1, problem.encode(errors="replace"))
 
 
-def _live(function: Callable[[], Any], port: int, private: Path, parent: int, fail: Callable[[str], Any]) -> NoReturn:
+def _end(writer: int, code: int, answer: bytes) -> NoReturn:
+    try:
+        with os.fdopen(writer, "wb") as pipe:
+            pipe.write(answer)
+    finally:
+        os._exit(code)
+
+
+def _live(function: Callable[[], Any], port: int, private: Path, parent: int, fail: Callable[[str], Any]) -> None:
     def require_port(number: object) -> None:
         if str(number) != str(port):
             fail(f"connects to {number!r}, and may reach only its own server: use the port {port} of localhost")
@@ -102,7 +113,6 @@ def _live(function: Callable[[], Any], port: int, private: Path, parent: int, fa
             asyncio.run(result, loop_factory=asyncio.SelectorEventLoop)  # uvloop would connect from C
     except BaseException as error:
         fail(f"failed:\n{''.join(traceback.format_exception(error, limit=-6, chain=False)).rstrip()}")
-    os._exit(0)
 
 
 def _fix_time_and_chance() -> None:
