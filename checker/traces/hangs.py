@@ -31,6 +31,7 @@ _FAULT_NAME: Final = re.compile(
     r"(?:crash|power_failure|fail write|fail file read|fail_call|refuse connect|time_jump|wipe|flip (?:log )?byte"
     r"|sigterm|short_read)\b"
 )
+_DEADLINE_NAME: Final = re.compile(r"deadline\b")
 _TIMER_NAME: Final = re.compile(r"(?:heartbeat|timeout|timer|tick|elapse|expire|loop_turn)\b")
 _IDLE: Final = re.compile(r"\b(?:asyncio\.run|sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
 EventText: TypeAlias = Callable[[TraceStep, Mapping[int, SentMessage]], str]
@@ -177,7 +178,9 @@ def _faults(trace: Trace, event_text: EventText) -> list[str]:
     for number, step in enumerate(trace.steps, 1):
         if step.kind is StepKind.NETWORK and step.name.startswith(("isolate", "partition", "cut", "heal")):
             is_partitioned = not step.name.startswith("heal")
-        if is_fault(step) and not (is_partitioned and step.kind is StepKind.DROP):
+        # A call that times out may have taken effect, like one that fails. After the faults, it is only a symptom.
+        has_timed_out = _DEADLINE_NAME.match(step.name) is not None and number <= (trace.faults_end or 0)
+        if (has_timed_out or is_fault(step)) and not (is_partitioned and step.kind is StepKind.DROP):
             text = event_text(evolve(step, name=step.name.partition(" (")[0]), messages)
             if step.kind is StepKind.DELIVER and step.lost[0] in messages:
                 text = f"lose {message_line(messages[step.lost[0]])}"

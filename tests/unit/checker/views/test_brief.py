@@ -82,6 +82,13 @@ def test_a_hang_names_a_signal_among_its_faults():
     assert hang_lines(trace) == ["Faults: sigterm a (step 1)"]
 
 
+def test_a_hang_names_the_calls_that_timed_out_before_the_faults_ended():
+    steps = (local("deadline"), local("deadline"))
+    trace = Trace("", ("a",), {}, steps, Violation("recovers", "stuck", 2), {FAULTS_END: "1"})
+
+    assert hang_lines(trace) == ["Faults: deadline a (step 1)"]
+
+
 def test_connections_are_folded_unless_they_change_a_field():
     quiet = (TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2))
     reset = TraceStep(StepKind.DELIVER, "deliver", "b", 3, changes=(FieldChange("b", "owner", "a", "None"),))
