@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
+
+from attrs import evolve
 
 from checker.model.describing.description import shorten
 from checker.model.describing.message_text import kind_of
 from checker.model.environment import is_environment
+from checker.model.support.grouping import grouped
 from checker.traces.trace import MARKS, NOTHING, Departure, SentMessage, StepKind, Trace, TraceStep
 
 _VALUE: Final = re.compile(r"[\[{].*[\]}]|\S+")  # a sentence is never shortened, only the values in it
@@ -22,7 +25,17 @@ _LONGEST_SHOWN_LOOP: Final = 12  # steps
 
 def messages_of(trace: Trace) -> dict[int, SentMessage]:
     """Return all messages of *trace* by their numbers."""
-    return {sent.number: sent for sent in (*trace.in_flight, *(sent for step in trace.steps for sent in step.sent))}
+    messages = {sent.number: sent for sent in (*trace.in_flight, *(sent for step in trace.steps for sent in step.sent))}
+    folded = _of_handshakes(messages.values())
+    return messages | {sent.number: evolve(sent, is_connection_event=True) for sent in folded}
+
+
+def _of_handshakes(messages: Iterable[SentMessage]) -> Iterator[SentMessage]:
+    """Yield the first and last statements, with their replies, of each transaction that has only a handshake."""
+    for own in grouped((sent.connection, sent) for sent in messages if sent.is_statement).values():
+        for at in range(len(own)):
+            if [sent.edge for sent in own[at : at + 4]] == ["begin", "begin", "end", "end"]:
+                yield from own[at : at + 4]
 
 
 def message_line(message: SentMessage) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, Protocol
 
 from attrs import evolve
 
@@ -63,22 +63,20 @@ class NumberedMessage(Protocol):
 
 def sent_message(message: NumberedMessage, system: System | None = None) -> SentMessage:
     """Return *message* as the trace shows it. With *system*, it has the own fields of the `message` that it holds."""
-    own = _own_message(system, message.message) if hasattr(message, "message") else getattr(message, "own", None)
+    if isinstance(message, SentMessage):
+        return message
     held = getattr(message, "message", None)
-    is_event = _is_connection_event(held) or getattr(message, "is_connection_event", False)
-    text = _decoded(message.text, held, own)
-    return SentMessage(message.number, message.source, message.target, text, own, is_event, _place(held or message))
+    own = _own_message(system, held) if hasattr(message, "message") else None
+    return _numbered(message.number, message.source, message.target, message.text, held, own)
 
 
-def _is_connection_event(message: Message) -> bool:
-    kind = segment_kind(message)
-    return kind is not None and (kind != "data" or getattr(cast(Any, message).label, "is_routine", False))
-
-
-def _place(message: Any) -> str:
-    """Return the line that has sent a request to a real server."""
-    source = message.label if segment_kind(message) else message if type(message) is SentMessage else None
-    return source.place if source else ""
+def _numbered(number: int, source: str, target: str, text: str, message: Any, own: OwnFields | None) -> SentMessage:
+    """Return *message* with readable data, and with what it says about its connection."""
+    head = number, source, target, _decoded(text, message, own), own
+    if (kind := segment_kind(message)) != "data" or (label := message.label) is None:
+        return SentMessage(*head, kind not in (None, "data"))
+    client = source if message.to_server else target
+    return SentMessage(*head, label.is_routine, label.place, label.edge, (client, message.number))
 
 
 def _decoded(text: str, message: Message, own: OwnFields | None) -> str:
@@ -326,15 +324,7 @@ class MessagesInFlight:
         """Number one more message."""
         self._last += 1
         text, own = describe_message(self._system, message), _own_message(self._system, message)
-        sent = SentMessage(
-            self._last,
-            str(source),
-            str(target),
-            _decoded(text, message, own),
-            own,
-            _is_connection_event(message),
-            _place(message),
-        )
+        sent = _numbered(self._last, str(source), str(target), text, message, own)
         self.copies(source, target, message).append(sent)
         return sent
 

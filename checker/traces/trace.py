@@ -7,7 +7,7 @@ numbers. So a view needs neither the system nor its code, and a trace can be sto
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from enum import StrEnum
 from functools import partial
 from typing import Any, Final
@@ -80,6 +80,13 @@ class SentMessage:
     own: OwnFields | None = field(default=None, eq=False, repr=False)
     is_connection_event: bool = field(default=False, eq=False, repr=False)  # as TCP's SYN or FIN; no file stores this
     place: str = field(default="", eq=False, repr=False)  # the user's line that has sent a request to a real server
+    edge: str = field(default="", eq=False, repr=False)  # of a transaction, as in the `Label` of such a request
+    connection: Hashable = field(default=None, eq=False, repr=False)  # on which that request or its reply travels
+
+    @property
+    def is_statement(self) -> bool:
+        """True for a request to a real server, or its reply, that is no part of a handshake."""
+        return self.connection is not None and not self.is_connection_event
 
 
 @frozen

@@ -131,7 +131,7 @@ def steps_to(failure: Failure, trace: Trace, width: int) -> list[str]:
         shown = {last}
     else:
         first = 0 if last <= SHORT_RUN else min(last - LAST_STEPS, last if trace.loop is None else trace.loop)
-        shown = {*range(first + 1, last + 1)}
+        shown = {*range(first + 1, last + 1), *_statements(trace)[-SHORT_RUN:]}
     earlier = enumerate(trace.steps[: min(shown, default=last + 1) - 1], 1)
     # A fault that recurs, such as a refused connection, must not crowd out the crash behind it.
     milestones = {
@@ -144,6 +144,12 @@ def steps_to(failure: Failure, trace: Trace, width: int) -> list[str]:
         return step_lines(trace, shown, width)
     remark = f"steps like {repeated[0]} to {repeated[-1]} repeated until line {failure.line} failed"
     return step_lines(trace, shown, width, [remark])
+
+
+def _statements(trace: Trace) -> list[int]:
+    """Return the steps that deliver a request to a real server, or its reply. Handshakes are left out."""
+    numbers = {sent.number for sent in messages_of(trace).values() if sent.is_statement}
+    return [at for at, step in enumerate(trace.steps, 1) if step.kind is StepKind.DELIVER and step.message in numbers]
 
 
 def _first_arrivals(failure: Failure, trace: Trace) -> list[int]:

@@ -376,7 +376,8 @@ class _PostgresSession(RealSession):
     def _reply(self, answer: list[PostgresMessage]) -> None:
         answer, notes = [*map(_masked, answer)], tuple(self._statements.items())
         is_routine = wire.is_routine(self._running) and not any(one.kind in b"AE" for one in answer)
-        label = Label(wire.reply_text(answer, self._running), is_routine, notes=notes if notes != self._told else ())
+        text, edge = wire.reply_text(answer, self._running), wire.edge_of(self._running)
+        label = Label(text, is_routine, notes=notes if notes != self._told else (), edge=edge)
         self.outputs.append(Output("data", self.number, wire.join(answer), label))
         self._told = notes
 

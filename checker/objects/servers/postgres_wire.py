@@ -23,6 +23,7 @@ _ROUTINE: Final = re.compile(
     r"SHOW |DEALLOCATE |SELECT (pg_catalog\.version\(|current_schema\(|set_config\('TimeZone'|pg_advisory_unlock_all)"
     r"|SELECT .* FROM pg_type t|WITH RECURSIVE typeinfo_tree"
 )
+_EDGES: Final = {"BEGIN": "begin", "COMMIT": "end", "ROLLBACK": "end"}
 _QUALIFIER: Final = re.compile(r"'[^']*'|(\"\w+\")\.(?=\")")
 _COLUMNS: Final = re.compile(r"^(SELECT |INSERT INTO \S+ \()(.*?)(?= FROM |\) VALUES )")
 _EPOCH: Final = datetime.datetime(2000, 1, 1)
@@ -190,6 +191,11 @@ def is_routine(running: Iterable[SqlCall]) -> bool:
     return all(_ROUTINE.match(one.statement.sql) for one in running)
 
 
+def edge_of(running: Sequence[SqlCall]) -> str:
+    """Return the `edge` of a label."""
+    return _EDGES.get(" ".join(one.statement.sql for one in running), "")
+
+
 def _short_sql(sql: str) -> str:
     """Return *sql* for a report. A long one first loses the name of its only table before each column, then columns."""
     if len(sql) > LONGEST_TEXT // 2 and len({*_QUALIFIER.findall(sql)} - {""}) == 1:
@@ -219,7 +225,7 @@ def request_label(data: bytes, statements: dict[str, SqlStatement]) -> Label | N
         return Label("fetch" if b"E" in others else "copy")
     prepared = " ".join(["prepare", *(_short_sql(plain_sql(one.texts[1])) for one in messages if one.kind == b"P")])
     text = " + ".join(texts) or ("login" if b"" in kinds else "logout" if b"X" in kinds else prepared.rstrip())
-    return Label(shorten(text, 2 * LONGEST_TEXT), is_routine(running))
+    return Label(shorten(text, 2 * LONGEST_TEXT), is_routine(running), edge=edge_of(running))
 
 
 def reply_text(messages: Iterable[PostgresMessage], running: Sequence[SqlCall]) -> str:

@@ -304,7 +304,8 @@ def _bulk(data: bytes) -> bytes:
 
 
 def _reader() -> libvalkey.Reader:
-    """Return a parser that gives `...` while a value is incomplete. hiredis would also become the parser of redis-py."""
+    """Return a parser that gives `...` while a value is incomplete."""
+    # If raftframe installed the similar hiredis, that would become the parser of the redis-py under test.
     return libvalkey.Reader(notEnoughData=..., convertSetsToLists=True)
 
 

@@ -31,12 +31,14 @@ class Label(NamedTuple):
     """The words for a request to a real server, or for its reply. Reports fold one that `is_routine`.
 
     `place` is the user's line that has sent a request. The `notes` of a reply help to word later requests.
+    `edge` is "begin" or "end" if the statement only begins or ends a transaction.
     """
 
     text: str
     is_routine: bool = False
     place: str = ""
     notes: tuple[Any, ...] = ()
+    edge: str = ""
 
 
 @frozen(repr=False)

@@ -69,7 +69,7 @@ def test_a_command_shows_its_words_and_its_line(program):
         assert play.finish() == [3]
         assert play.texts == ["INCRBY n 3", "reply 3"]
         places = {one.label.place for one in play.messages if one.label and one.to_server}
-        assert f"test_clients.py:{program.__code__.co_firstlineno + 1}" in places
+        assert f"servers/test_clients.py:{program.__code__.co_firstlineno + 1}" in places
         assert not any("secret" in one.label.text for one in play.messages if one.label)
 
 
