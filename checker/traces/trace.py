@@ -148,6 +148,7 @@ class ActorLog:
 FAULTS_END, FAILING_RUNS, STRATEGY = "faults end after step", "failing runs", "strategy"  # keys of `Trace.about`
 SCRIPT = "script"  # another key: the lines of a scenario from which all steps follow, joined by semicolons
 FOUND_BY: Final = "found by"  # another key: the call of `raftframe check` that names the system and its properties
+FAILED_LINE: Final = "failed line"  # another key, only of `Trace.blamed`: the check of a scenario that has failed
 NOTHING: Final = "nothing"
 MARKS: Final = "marks"
 

@@ -23,13 +23,14 @@ from checker.traces.hangs import hang_lines, looping_steps
 from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.quotes import is_hang, source_quotes
 from checker.traces.signature import FIGURE_2
-from checker.traces.trace import Departure, Trace, Violation
+from checker.traces.trace import FAILED_LINE, Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram, opening_step
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 from checker.views.listings import sourced_steps
 from checker.views.own_fields import with_own_fields
 from checker.views.page_data import page_data
 from checker.views.plain_words import plain_event
+from checker.views.text import demand_text
 from checker.views.waiting import what_waits
 
 MOST_LANDMARKS: Final = 6
@@ -117,6 +118,11 @@ def _header(trace: Trace, diagram: Diagram, title: str) -> Iterator[str]:
         if trace.loop is None and looping_steps(blamed):
             how += "; steps like those marked ∞ kept repeating"
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
+        if line := blamed.about.get(FAILED_LINE):
+            yield f"<p><code>{escaped(line)}</code></p>"
+        if (end := trace.faults_end) is not None:
+            link = f'<a href="#step={end}" data-step="{end}">step {end:,}</a>'
+            yield f"<p>after {link}, at the dashed line: {demand_text(trace)}</p>"
         if (trace.blamed and blamed.loop is not None) or is_hang(trace, trace.violation):
             yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed, plain_event))
         for quote in source_quotes(blamed):

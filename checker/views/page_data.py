@@ -14,6 +14,8 @@ of a log. So the size grows with what happens, not with the number of steps time
      "described": BOOLEAN,                     whether the system describes its states itself
      "opens": STEP, "headline": TEXT,
      "blamed": STEP,                           the step that the header quotes, or 0
+     "losses": [STEP, ...],                    the steps that sent the lost messages which the header names
+     "faultsEnd": STEP or null,                the last step before the recovery phase
      "loop": [STEP, STEP] or null,             the first and the last of the steps that repeat
      "recovery": [[STEP, STEP], ...] or null,  the first and the last step of each idle part of the recovery phase
      "about": [[TEXT, TEXT], ...],
@@ -52,12 +54,12 @@ from checker.model.describing.message_text import kind_of
 from checker.model.describing.pickled import describe_pickled
 from checker.model.describing.tracebacks import details_of
 from checker.model.faults.write_faults import FAULT_MARKS
-from checker.traces.hangs import idle_ranges, looping_steps
+from checker.traces.hangs import idle_ranges, looping_steps, named_losses
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
 from checker.traces.quotes import blamed_step
 from checker.traces.recording import changed_fields
-from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
+from checker.traces.trace import SCRIPT, ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep, opening_step
@@ -102,6 +104,8 @@ class _Writer:
             "opens": opening_step(trace),
             "headline": headline,
             "blamed": blamed_step(trace.blamed or trace) if trace.violation else 0,
+            "losses": [*named_losses(trace).values()] if trace.faults_end and SCRIPT not in trace.about else [],
+            "faultsEnd": trace.faults_end if trace.violation else None,
             "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.blamed or trace)) else None,
             "recovery": [[steps[0], steps[-1]] for steps in idle_ranges(trace)] or None,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],

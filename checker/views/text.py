@@ -182,7 +182,7 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         elif moment.number == steps[-1]:
             lines += table.fold(steps, folds[steps])
         if moment.number == trace.faults_end and moment.number < len(trace.steps):
-            lines.append(table.remark("-", _demand_text(trace)))
+            lines.append(table.remark("-", demand_text(trace)))
     lines += [table.remark("∞", text) for text in loop_text(trace)]
     if trace.loop is None and (loop := looping_steps(trace)):
         lines.append(
@@ -202,7 +202,7 @@ def _steps_text(numbers: Sequence[int]) -> str:
     return f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
 
 
-def _demand_text(trace: Trace) -> str:
+def demand_text(trace: Trace) -> str:
     """Return the line before the recovery phase. A Raft must also make progress under some faults."""
     if trace.logs:
         return "from here on, the system must make progress"

@@ -19,7 +19,7 @@ from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import is_fault, stretches
 from checker.traces.lines import event_line, messages_of, one_line
 from checker.traces.quotes import key_steps
-from checker.traces.trace import SentMessage, StepKind, Trace
+from checker.traces.trace import FAILED_LINE, SentMessage, StepKind, Trace
 from scenarios.language.diagnostics import Diagnostic, render
 from scenarios.runner.failures import Failure, cause_of
 
@@ -240,7 +240,10 @@ def with_blame(cause: Failure | None, trace: Trace) -> Trace:
     """Return *trace* with the step or the loop that its page blames for *cause*."""
     if cause is None or cause.is_property or cause.is_mistake or not _is_in(cause, trace):
         return trace
-    return evolve(trace, blamed=_to_blame(cause, trace)) if trace.loop is None else trace
+    if trace.loop is not None:
+        return trace
+    blamed, line = _to_blame(cause, trace), f"line {cause.line}: {cause.diagnostic.message}"
+    return evolve(trace, blamed=evolve(blamed, about={**blamed.about, FAILED_LINE: line}))
 
 
 def _is_in(failure: Failure, trace: Trace) -> bool:

@@ -14,7 +14,7 @@ from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder
 from scenarios.session import ScenarioSession
-from tests.unit.checker.views.applications import overbooked
+from tests.unit.checker.views.applications import overbooked, run
 from tests.unit.checker.views.samples import SAMPLES, departing, hostile, long_run
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
@@ -25,6 +25,11 @@ if TYPE_CHECKING:
     from playwright.sync_api import Browser, Page
 
     Show = Callable[[Trace], Page]
+
+IS_SEEN = """(part) => {
+  const box = part.getBoundingClientRect();
+  return part.contains(document.elementFromPoint(box.x + 20, box.y + box.height / 2));
+}"""
 
 
 @pytest.fixture
@@ -297,6 +302,37 @@ def test_a_failed_application_shows_its_commands_and_folds_the_messages_of_raft(
         "book",
     ]
     assert rows.get_by_text("RequestVote").count() == 0
+
+
+def test_many_commands_leave_room_for_the_step_and_the_servers(show: Show) -> None:
+    page = show(run("repeat 30\n  client c1 count => ok 0\nexpect s2 is leader"))
+    page.set_viewport_size({"width": 1280, "height": 800})
+    page.reload()
+
+    for part in (page.locator("h2"), page.locator(".commands tbody tr").last, page.locator(".cluster tbody tr").first):
+        assert part.evaluate(IS_SEEN), part
+    assert accessibility_faults(page, "scrollable-region-focusable") == []
+
+
+def test_a_failed_check_shows_its_line(show: Show) -> None:
+    page = show(run("crash s1\nexpect one leader"))
+
+    assert "expect one leader" in page.locator("header").inner_text()
+
+
+def test_a_hang_shows_where_the_faults_end_and_leads_to_the_lost_message(show: Show) -> None:
+    session = ScenarioSession.of_system("examples.primary_backup:hang")
+    for line in ("client c1 put x 1 to a", "client c2 get x via b", "recovers losing messages"):
+        session.execute(line)
+    page = show(session.result().trace)
+    page.keyboard.press("Home")
+
+    for step in (2, 3):
+        page.keyboard.press("n")
+        assert selected(page) == step
+    assert "step 3, at the dashed line: no faults from here on" in page.locator("header").inner_text()
+    row, divider = page.locator("#step-3").bounding_box(), page.locator(".faults-end").bounding_box()
+    assert divider["y"] == row["y"] + row["height"]
 
 
 def test_an_earlier_step_shows_only_the_commands_up_to_it(show: Show) -> None:

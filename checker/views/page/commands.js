@@ -1,6 +1,6 @@
 /* The commands of a replicated application up to the selected step, with their answers, and its state on each server. */
 
-import { html, useLayoutEffect, useRef } from "./preact.js";
+import { html } from "./preact.js";
 import { classNames } from "./cluster.js";
 
 const MOST_COMMANDS = 50; // the latest ones; an earlier step shows those before them
@@ -26,24 +26,21 @@ function statesOf(actors) {
 function Commands({ run, number, actors, select }) {
   const applied = run.commands.filter(([step]) => step <= number);
   const hasClients = new Set(run.commands.map(([, , client]) => client)).size > 1;
-  const last = useRef(null);
-  useLayoutEffect(() => { last.current?.scrollIntoView({ block: "nearest" }); }, [applied.length]);
-  const row = ([step, index, client, command, answer, changes]) => html`
-    <tr class=${classNames(step === number && "now")} ref=${index === applied.at(-1)[1] ? last : null}
-        onClick=${selectRow(select, step)}>
+  const row = ([step, , client, command, answer, changes]) => html`
+    <tr class=${classNames(step === number && "now")} onClick=${selectRow(select, step)}>
       <td><a href=${`#step=${step}`}>${step}</a></td>
       <th scope="row">${hasClients && html`<span class="part">${run.text(client)} </span>`}${run.text(command)}</th>
       <td class="answer">${run.text(answer)}</td>
       <td><${Changes} run=${run} changes=${changes} /></td>
     </tr>`;
   const earlier = applied.length - MOST_COMMANDS;
-  return html`${applied.length > 0 && html`<table class="commands">
+  return html`${applied.length > 0 && html`<div class="latest" key=${applied.length}><table class="commands">
       <thead><tr>${["step", "command", "answer", "changes"].map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>
       <tbody>
         ${earlier > 0 && html`<tr><td colspan="4"><a href=${`#step=${applied[earlier - 1][0]}`}>${earlier} earlier</a></td></tr>`}
         ${applied.slice(-MOST_COMMANDS).map(row)}
       </tbody>
-    </table>`}
+    </table></div>`}
     <table class="states"><tbody>${statesOf(actors).map(([servers, state]) => html`
       <tr><th scope="row">state of ${servers}</th><td>${state}</td></tr>`)}</tbody></table>`;
 }

@@ -158,6 +158,8 @@ function Steps({ run, selected, select, broken, departing, marked }) {
         style=${{ height: `${rows.length * rowHeight}px`, ...sizes }}>
       ${drawn.map(drawRow)}
       <${Loop} run=${run} rowOf=${rowOf} rowHeight=${rowHeight} />
+      ${run.faultsEnd !== null && html`
+        <div class="faults-end" style=${{ top: `${(rowOf(run.faultsEnd) + 1) * rowHeight}px` }}></div>`}
       <div class="drawing" role="presentation" style=${{ top: `${first * rowHeight}px` }}>
         <${Diagram} run=${run} rows=${drawn} first=${first} rowOf=${rowOf} selected=${selected} pitch=${pitch}
           rowHeight=${rowHeight} broken=${broken} />

@@ -13,7 +13,7 @@ const links = [...document.querySelectorAll("header a")];
 const broken = new Set(run.violations.map(([step]) => step));
 // The header has no link to the step that the page opens at.
 const landmarks = [...links.map((link) => Number(link.dataset.step)), ...(broken.size > 0 ? [run.opens] : []),
-  ...(run.blamed ? [run.blamed] : [])].sort((one, other) => one - other);
+  ...(run.blamed ? [run.blamed] : []), ...run.losses].sort((one, other) => one - other);
 const departing = new Set(run.steps.flatMap((step, place) => (step.departure ? [place + 1] : [])));
 const varying = new Set(run.steps.flatMap((step) => Object.values((run.described ? step.fields : step.changed) || {}))
   .flatMap((fields) => (run.described ? Object.keys(fields) : fields)).map(run.text));
