@@ -349,6 +349,7 @@ class ScenarioSession:
         *,
         goal: str | None = None,
         commands: Sequence[str] = (),
+        without: Sequence[str] = (),
         time_s: int = 60,
         progress: ProgressCallback | None = None,
         stop: Callable[[], bool] | None = None,
@@ -357,17 +358,19 @@ class ScenarioSession:
 
         *bounds* has a number for each budget, such as `{"timeouts": 2, "crashes": 1}`. Within them, the clients may
         send *commands*, such as `c1 credit 5`. Without *bounds*, the search is the random simulation of `raftframe
-        check`. *goal* is a condition of the language. *progress* is called twice a second with a `SearchProgress`,
-        and the search ends early when *stop* returns True.
+        check`, which spends no budget that is in *without*. *goal* is a condition of the language. *progress* is called
+        twice a second with a `SearchProgress`, and the search ends early when *stop* returns True.
         """
         from scenarios.runner.exploration import plan_and_goal  # slow to import: the compiled kernel
         from scenarios.runner.unbounded import simulate
 
-        statement = self._search_statement(bounds, goal, commands, time_s)
+        statement = self._search_statement(bounds, goal, commands, without, time_s)
         with self.importing():
             try:
                 plan, wanted = plan_and_goal(self._run, statement)
                 search = partial(simulate, plan) if bounds is None else plan.search
+                if bounds is None:
+                    plan.limits |= dict.fromkeys(without, 0)
                 report = search(wanted, progress, stop or (lambda: False))
             except ActionError as error:
                 raise LineError(str(error)) from error
@@ -400,14 +403,19 @@ class ScenarioSession:
         return [kind for kind, own in self._instance.vocabulary.budgets.items() if own == budget]
 
     def _search_statement(
-        self, bounds: Mapping[str, int] | None, goal: str | None, commands: Sequence[str], time_s: int
+        self,
+        bounds: Mapping[str, int] | None,
+        goal: str | None,
+        commands: Sequence[str],
+        without: Sequence[str],
+        time_s: int,
     ) -> tree.Explore | tree.Reach:
         if bounds is None and commands:
             raise UsageError("a random simulation chooses its own commands: leave them out, or add bounds")
         bounds = bounds or {}
         if "commands" in bounds and "commands" not in self.budgets:
             raise UsageError("a search needs the commands, not their number: write commands=['c1 credit 5']")
-        wrong = [budget for budget in bounds if budget not in self.budgets]
+        wrong = [budget for budget in (*bounds, *without) if budget not in self.budgets]
         if wrong:
             raise UsageError(f"no search has a budget {wrong[0]!r}; write one of {', '.join(self.budgets)}")
         allowed = {budget: amount for budget, amount in bounds.items() if amount}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import webbrowser
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,7 +14,7 @@ from scenarios.commands.common import NETWORK, GroupedCommand, print_warning, ru
 
 if TYPE_CHECKING:
     from scenarios.explorer.explorer import Explorer
-    from scenarios.language.loaded import Binding
+    from scenarios.language.loaded import Binding, Instance
 
 HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raft", "--port": "The page"}
 
@@ -137,4 +138,24 @@ def explore_file(
 
     instance = one_instance(file, state_map, system, settings)
     text = read_text(Path(instance.path))
-    return Explorer.of_file(ScenarioSession(instance, text, state_map=state_map, seed=seed), at_line)
+    return Explorer.of_file(
+        ScenarioSession(instance, text, state_map=state_map, seed=seed), at_line, _left_out(instance)
+    )
+
+
+def _left_out(instance: Instance) -> list[str]:
+    """Return the budgets that the user has ruled out for the search that has saved *instance*.
+
+    Its bounds do not tell, since an exhaustive search has a 0 also for each budget that nobody has named.
+    """
+    from scenarios.commands.check import read_command_line
+    from scenarios.language.settings import settings_of
+
+    header = instance.header
+    if header.bounds == "saved" or all(header.bounds.values()):
+        return []
+    project = settings_of(Path(instance.path).resolve().parent)
+    names = [*project.without] if project else []
+    with suppress(UsageError):  # a test or an older release has saved the file
+        names += read_command_line(header.generated).without
+    return [name for name in names if header.bounds.get(name) == 0]

@@ -199,6 +199,10 @@ def _replay_trace(
     from scenarios.commands.check.subject import subject_of
 
     trace = trace_of(source)
+    if FOUND_BY not in trace.about and "scenario" in trace.about:
+        raise UsageError(
+            f"{source} is the trace of a scenario: `raftframe show` prints it; to run it, replay the scenario"
+        )
     if FOUND_BY not in trace.about:
         raise UsageError(f"{source} does not say which system it is from: write it with `raftframe check --trace`")
     options = read_command_line(trace.about[FOUND_BY])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -63,21 +63,26 @@ class Explorer:
     folder: Path
     selected: int = 0
     note: str = ""  # about the file that was opened
+    without: tuple[str, ...] = ()  # budgets that the user has ruled out
     _search: RunningSearch | None = field(default=None, init=False)
     _result: SearchSummary | None = field(default=None, init=False)  # of the last search, which several tabs may follow
 
     @classmethod
     def of_start(cls, session: ScenarioSession, title: str) -> Explorer:
         """Return an explorer of a *session* that has no file. It saves runs in the current folder."""
-        return cls(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
+        start = ScenarioPosition(session, title)
+        return cls(RunTree.of(start), Path.cwd(), without=start.ruled_out(()))
 
     @classmethod
-    def of_file(cls, session: ScenarioSession, at_line: int | None) -> Explorer:
-        """Return an explorer of the file that *session* has opened. It begins after *at_line*."""
+    def of_file(cls, session: ScenarioSession, at_line: int | None, without: Collection[str] = ()) -> Explorer:
+        """Return an explorer of the file that *session* has opened. It begins after *at_line*.
+
+        *without* has the faults that the search which saved the file has left out.
+        """
         start = ScenarioPosition(session, session.run.instance.header.title)
         tree = RunTree.of(start)
         note = tree.run_file(start)
-        return cls(tree, Path(session.path).parent, tree.place_of(at_line), note)
+        return cls(tree, Path(session.path).parent, tree.place_of(at_line), note, start.ruled_out(without))
 
     def answer(self, request: Mapping[str, Any]) -> Json:
         """Answer one request of the page. Raise UsageError if it cannot be carried out."""
@@ -95,7 +100,8 @@ class Explorer:
         start = self.tree.position(0)
         about = {
             "title": start.title,
-            "budgets": dict(start.budgets),
+            "budgets": {**start.budgets, **dict.fromkeys(self.without, 0)},
+            "without": list(self.without),
             "takes_commands": start.takes_commands,
             "example": start.example,
             "time_s": SEARCH_TIME_S,
@@ -145,6 +151,7 @@ class Explorer:
             str(request.get("goal", "")).strip(),
             tuple(filter(None, (command.strip() for command in str(request.get("commands", "")).split(",")))),
             int(request.get("time_s", SEARCH_TIME_S)),
+            self.without,
         )
         page = self.open({"node": request["node"]})
         self._search = search = RunningSearch(self.tree.position(self.selected), wanted, page)
@@ -192,8 +199,11 @@ class Explorer:
         return {"path": str(path), "outcome": saved.outcome, "command": saved.command}
 
     def _file_to_save(self, request: Mapping[str, Any]) -> tuple[Path, SavedFile]:
-        path, position = new_file(self.folder, str(request["name"])), self.tree.position(self._node(request).number)
-        return path, file_for(position.session, str(request["title"]).strip() or position.title, path)
+        path, node = new_file(self.folder, str(request["name"])), self._node(request)
+        position = self.tree.position(node.number)
+        is_whole_file = node.origin == "file" and position.session.next_statement is None
+        title = str(request["title"]).strip() or position.title
+        return path, file_for(position.session, title, path, is_whole_file=is_whole_file)
 
 
 _Question = Callable[[Explorer, Mapping[str, Any]], Json]

@@ -74,6 +74,7 @@ class SearchRequest:
     goal: str
     commands: tuple[str, ...]
     time_s: int
+    without: tuple[str, ...]  # budgets that a random simulation does not spend
 
 
 @frozen

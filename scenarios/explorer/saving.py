@@ -30,6 +30,7 @@ from scenarios.session import ScenarioSession
 
 COMMANDS: Final = {".scenario": "raftframe run", ".py": "pytest", ".json": "raftframe show"}
 _MISREAD: Final = re.compile(r"^-|[\[\]:]")  # as an option, or as the selection of an instance or a test
+_ABOUT_THE_OLD_RUN: Final = re.compile(r"^(?:signature|minimised):.*\n", re.MULTILINE)
 
 
 @frozen
@@ -57,11 +58,16 @@ def new_file(folder: Path, name: str) -> Path:
     return path
 
 
-def file_for(session: ScenarioSession, title: str, path: Path) -> SavedFile:
-    """Return the file for *path* that ends in the state of *session*. Raise UsageError if the run is empty."""
+def file_for(session: ScenarioSession, title: str, path: Path, *, is_whole_file: bool) -> SavedFile:
+    """Return the file for *path* that ends in the state of *session*. Raise UsageError if the run is empty.
+
+    *is_whole_file* says that the run has exactly the lines of the file that was opened.
+    """
     named = headers_of(session.setup, path)
     header = {"scenario": in_a_line(title), **{key: named[key] for key, _ in session.setup.references}}
     text = with_headers(session.path, without_checksum(session.text), header)
+    if not is_whole_file:
+        text = _ABOUT_THE_OLD_RUN.sub("", text)
     results = run_loaded(load_to_run(path.with_suffix(".scenario"), text=text)).instances
     if not results:
         raise UsageError("nothing has happened yet, so there is no run to save")

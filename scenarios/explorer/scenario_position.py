@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Final
 
 from attrs import frozen
@@ -11,6 +11,7 @@ from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import kind_of
 from checker.model.properties import without_states
 from checker.model.support.grouping import grouped
+from checker.objects.world.output import OUTPUT
 from checker.traces.fitting import counted
 from checker.traces.recorder import sent_message
 from checker.traces.recording import describe_state
@@ -56,6 +57,11 @@ class ScenarioPosition:
         usual = {"timeouts"} if self.takes_commands else {*own, "calls"} - {*NETWORK_BUDGETS.values()}
         return {one: 1 if one in _CRASHES else 2 if one in usual else 0 for one in self.session.budgets}
 
+    def ruled_out(self, without: Collection[str]) -> tuple[str, ...]:
+        """Return the budgets that are in *without*, or that the project leaves out."""
+        names = {*without, *self.session.run.instance.header.without}
+        return tuple(budget for budget in self.session.budgets if budget in names)
+
     def after(self, line: str) -> ScenarioPosition:
         """Return the position after *line*. Raise UsageError if it cannot be read or carried out."""
         session = self.session.copy()
@@ -68,14 +74,16 @@ class ScenarioPosition:
         Raise LineError if one cannot be carried out.
         """
         session = self.session.copy()
-        failures = list(session.step(count))
+        broken = [tuple(map(_broken_by, each)) for each in session.step(count)]
         if session.next_statement is None:
-            failures[-1] += tuple(one for one in session.result().failures if one not in session.failures)
-        return ScenarioPosition(session, self.title), [tuple(map(_broken_by, each)) for each in failures]
+            known = {*map(_broken_by, session.failures)}
+            broken[-1] += tuple(one for one in map(_broken_by, session.result().failures) if one not in known)
+        return ScenarioPosition(session, self.title), broken
 
     def actors(self, *, with_choices: bool = True) -> tuple[ActorView, ...]:
         """Return the actors. Their choices take most of the time, since each is tried."""
-        events = grouped((event.server, event) for event in (self.session.events() if with_choices else ()))
+        with OUTPUT.discarded():
+            events = grouped((event.server, event) for event in (self.session.events() if with_choices else ()))
         with self.session.importing():
             return tuple(self._actor(name, events.get(name, [])) for name in self.session.cluster.names)
 
@@ -127,14 +135,16 @@ class ScenarioPosition:
 
     def search(self, request: SearchRequest, progress: ProgressCallback, stop: Callable[[], bool]) -> SearchSummary:
         """Search from here. Raise UsageError if *request* does not fit."""
-        found = self.session.search(
-            request.bounds,
-            goal=request.goal or None,
-            commands=request.commands,
-            time_s=request.time_s,
-            progress=progress,
-            stop=stop,
-        )
+        with OUTPUT.discarded():
+            found = self.session.search(
+                request.bounds,
+                goal=request.goal or None,
+                commands=request.commands,
+                without=request.without,
+                time_s=request.time_s,
+                progress=progress,
+                stop=stop,
+            )
         if found.is_found:
             end = f"{found.violated} is violated" if found.violated else "the goal holds"
             return SearchSummary(found.lines, f"found {counted(len(found.lines), 'line')} from here: {end}", True)
@@ -152,7 +162,8 @@ def _choice(event: NextEvent, *, with_effect: bool = True) -> Choice:
     if effect is None or not (with_effect or effect.violates):
         return Choice(event.line, label, _PLAIN_EFFECTS.get(event.verb, ""))
     is_violation = bool(effect.violates or effect.problem)
-    return Choice(event.line, label, str(effect), not (effect or is_violation), is_violation, effect.departure)
+    is_quiet = not (effect or effect.lost or is_violation)
+    return Choice(event.line, label, str(effect), is_quiet, is_violation, effect.departure)
 
 
 def _client_fields(state: ClientState) -> dict[str, str]:

@@ -67,6 +67,11 @@ class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     timeout = 60  # seconds, after which an idle connection ends
 
+    def handle(self) -> None:
+        """Answer the requests of one connection."""
+        with suppress(ConnectionError):  # the page was closed meanwhile
+            super().handle()
+
     def do_GET(self) -> None:
         """Send one of the fixed files."""
         file = FILES.get(self.path)
@@ -117,9 +122,8 @@ class _Handler(BaseHTTPRequestHandler):
             ("Cache-Control", "no-store"),
         ):
             self.send_header(name, value)
-        with suppress(ConnectionError):  # the page was closed meanwhile
-            self.end_headers()
-            self.wfile.write(body)
+        self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, format: str, *args: Any) -> None:
         """Print nothing: the terminal is for the user."""

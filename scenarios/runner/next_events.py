@@ -12,15 +12,18 @@ from typing import TypeAlias
 
 from attrs import evolve, frozen
 
+from checker.model.abilities import abilities_of
 from checker.model.faults.table import MEDIA_KINDS
 from checker.model.faults.write_faults import POWER_FAILURE
 from checker.model.state_space import FAULTS
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Event, Step
 from checker.traces.departures import result_of
+from checker.traces.fitting import counted
 from checker.traces.lines import contrast
 from checker.traces.recording import DescribedState
-from checker.traces.trace import FieldChange
+from checker.traces.signature import FIGURE_2
+from checker.traces.trace import Departure, FieldChange
 from checker.views.own_fields import own_changes, own_description
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.controlled import Cluster
@@ -56,7 +59,8 @@ class Effect:
         words += [self.problem] if self.problem else []
         words += self.words
         words += [
-            f"sends {count} {'messages' if kind == 'any' else kind}" for kind, count in Counter(self.sends).items()
+            f"sends {counted(count, 'message') if kind == 'any' else f'{count} {kind}'}"
+            for kind, count in Counter(self.sends).items()
         ]
         words += [
             f"{reply}{'' if count == 1 else f' ({count} times)'}" for reply, count in Counter(self.replies).items()
@@ -135,7 +139,8 @@ def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) 
 
 
 def _links(cluster: Cluster, name: str) -> Iterator[NextEvent]:
-    others = [other for other in cluster.names if other != name]
+    spared = {name, *abilities_of(cluster.system)._client_names}  # `isolate` cuts off only a client that it names
+    others = [other for other in cluster.names if other not in spared]
     cut = _cut_from(cluster, name)
     if cluster.is_up(name) and any(not {(name, other), (other, name)} <= cluster.cut for other in others):
         yield NextEvent("isolate", name, f"isolate {cluster.setup.name_in_line(name)}")
@@ -181,7 +186,7 @@ def _effect(cluster: Cluster, name: str, event: Event, outcome: StepOutcome) -> 
     setup, before, step = cluster.setup, cluster.servers[name], outcome.step
     result = result_of(step, outcome.violations)
     departure = cluster.recorder.departure_of(name, before, event, result)
-    instead = "" if departure is None else f"{departure.reference}: {contrast(departure)[1]}"
+    instead = "" if departure is None else _departure_text(departure)
     if isinstance(result, str):
         return Effect(problem=f"raises {result}", departure=instead)
     old, new = (DescribedState.of(setup.system, setup.actors[name], state) for state in (before, step.state))
@@ -197,6 +202,12 @@ def _effect(cluster: Cluster, name: str, event: Event, outcome: StepOutcome) -> 
         departure=instead,
         words=words or tuple(Setup.describe_change(setup, change) for change in changes),
     )
+
+
+def _departure_text(departure: Departure) -> str:
+    if departure.reference == FIGURE_2:
+        return "; ".join(f"breaks {rule.name}: {rule.reference}" for rule in departure.differences)
+    return f"{departure.reference}: {contrast(departure)[1]}"
 
 
 def _violated_by(cluster: Cluster, name: str, event: Event, step: Step) -> tuple[str, ...]:

@@ -31,9 +31,10 @@ function SearchPanel({ first, progress, start, stop }) {
   };
   const kind = (value, label) => html`<label><input type="radio" name="kind" checked=${isExhaustive === value}
     onChange=${() => change({ isExhaustive: value })} />${label}</label>`;
+  const exceptions = first.without.length > 0 ? ` except ${first.without.join(", ")}` : "";
   return html`<form class="search" onSubmit=${submit} aria-label="search from here">
     <fieldset disabled=${isRunning}>
-      ${kind(false, "random runs with every fault")}${kind(true, "every run within bounds")}
+      ${kind(false, `random runs with every fault${exceptions}`)}${kind(true, "every run within bounds")}
       <${TextField} label="until" value=${goal} hint="a property is violated" change=${(goal) => change({ goal })} />
       <${NumberField} label="seconds" least="1" value=${time_s} change=${(time_s) => change({ time_s })} />
       ${isExhaustive && html`<div class="bounds">

@@ -268,3 +268,93 @@ def test_a_search_of_a_service_reaches_a_goal(explore: Any, bounds: dict[str, in
     answer = search(explorer, bounds=bounds, goal="b.applied == 1", time_s=3_600)
 
     assert answer["actors"][1]["fields"]["applied"] == "1"
+
+
+WORKERS = "--system lock.py:workers --invariant lock.py:mutual_exclusion"
+
+
+@pytest.mark.parametrize(
+    ("flags", "table"),
+    [
+        ("--without duplicates --bound pass_on=1", ""),
+        ("--without duplicates --runs 50", ""),
+        ("--runs 50", 'without = ["duplicates"]'),
+    ],
+)
+def test_a_search_leaves_out_what_the_search_of_the_file_has(explore: Any, flags: str, table: str) -> None:
+    """The lock's own bug needs a duplicate. The second one, an exception after the sixth pass, is harder to find."""
+    Path("lock.py").write_text(Path("lock.py").read_text().replace("passes + 1", "passes + 1 + 0 // (6 - self.passes)"))
+    Path("pyproject.toml").write_text(f"[tool.raftframe]\n{table}\n")
+    Path("found.scenario").write_text(
+        f"scenario: found\nformat: 3\ngenerated: raftframe check {WORKERS} {flags}\nsystem: lock.py:workers\n"
+        f"invariant: lock.py:mutual_exclusion\nbounds: duplicates=0{', drops=0' * ('bound' in flags)}\n\npass_on ann\n"
+    )
+    explorer = explore("found.scenario")
+
+    answer = search(explorer, time_s=3_600)
+
+    assert [each["name"] for each in answer["broken"]] == ["no_handler_error"]
+    assert explorer.answer({"ask": "open"})["without"] == ["duplicates"]
+
+
+def test_only_the_whole_counterexample_is_saved_with_its_signature(explore: Any, call: Call) -> None:
+    assert call("check", *WORKERS.split(), "--runs", "200", "--write", "found.scenario")[0] == 1
+    explorer = explore("found.scenario")
+
+    whole, part = (save(explorer, node, f"{node}.scenario") for node in (len(explorer.tree.nodes) - 1, 1))
+
+    for key in ("signature:", "minimised:"):
+        assert [key in Path(one["path"]).read_text() for one in (whole, part)] == [True, False]
+
+
+def test_replay_says_why_it_cannot_run_the_trace_of_a_scenario(explore: Any, call: Call) -> None:
+    explorer = explore("")
+    save(explorer, follow(explorer, ("isolate s1",)), "run.json")
+
+    code, _, errors = call("replay", "run.json")
+
+    assert code == 2 and "replay the scenario" in errors
+
+
+@pytest.mark.parametrize("isolated", ["c1", "a"])
+def test_an_isolated_node_can_only_be_healed(explore: Any, isolated: str) -> None:
+    view = execute(explore(SUBJECTS["service"].flags), f"isolate {isolated}")
+
+    (actor,) = (actor for actor in view["actors"] if actor["name"] == isolated)
+    assert labels_of(actor, "isolate") + labels_of(actor, "heal") == ["heal"]
+
+
+def test_a_message_that_a_partition_stops_is_not_folded(explore: Any) -> None:
+    a, *_ = execute(explore(SUBJECTS["service"].flags), "isolate c1", "client c1 put x 1 via a")["actors"]
+
+    (delivery,) = a["messages"][0]["deliveries"]
+    assert (delivery["effect"], delivery["is_quiet"]) == ("lost, because the link is cut", False)
+
+
+def test_a_failed_last_line_is_listed_once(explore: Any) -> None:
+    Path("late.scenario").write_text("scenario: late\n\nelect\ncrash leader\nexpect one leader\n")
+
+    assert [each.name for each in explore("late.scenario").tree.nodes[-1].broken] == ["expect"]
+
+
+def test_events_that_are_only_tried_print_nothing(explore: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    Path("lock.py").write_text(Path("lock.py").read_text().replace("self.passes + 1", "print('!') or self.passes + 1"))
+    explorer = explore(WORKERS)
+
+    explorer.answer({"ask": "open"})
+    search(explorer, bounds={"pass_on": 2})
+
+    assert "!" not in capsys.readouterr().out
+
+
+def test_a_choice_names_the_rule_that_it_would_break(explore: Any) -> None:
+    source = SOURCES["my_raft.py"][0].read_text()
+    Path("my_raft.py").write_text(source.replace(" and self.is_up_to_date(index, log_term)", ""))
+    lines = "timeout s1", "deliver RequestVote s1 -> s2", "deliver RequestVoteResponse", "command s1", "timeout s2"
+
+    view = execute(explore("--system adapter.py:raft"), *lines)
+
+    assert {choice["departure"] for choice in choices_in(view)} == {
+        "",
+        "breaks election_restriction: a server votes only for a candidate whose log is at least as up to date",
+    }

@@ -5,6 +5,8 @@ from __future__ import annotations
 import http.client
 import json
 import random
+import socket
+import struct
 import threading
 from collections.abc import Iterator
 from functools import partial
@@ -333,3 +335,15 @@ def test_only_fixed_files_are_sent(server: ExplorerServer) -> None:
 
     assert list(statuses.values()) == [200, 200, 404, 404]
     assert "default-src 'none'" in response.headers["Content-Security-Policy"]
+
+
+def test_a_page_that_resets_its_connection_is_no_error(tmp_path: Path) -> None:
+    with ExplorerServer(explore(tmp_path)) as server:
+        with socket.create_connection(("127.0.0.1", server.server_port)) as page:
+            page.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection, address = server.get_request()
+
+        with connection:
+            server.finish_request(connection, address)
+
+            assert connection.recv(1) == b""  # the handler has taken the error
