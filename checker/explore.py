@@ -26,7 +26,7 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import SearchClock
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.errors import CannotCheckError, UsageError, expect, expect_at_most
-from checker.model.abilities import abilities_of
+from checker.model.abilities import abilities_of, innermost_system
 from checker.model.caveats import split_caveats
 from checker.model.describing.premises import PREMISES
 from checker.model.exclusive import exclusive
@@ -168,6 +168,10 @@ def _solve_with_scope(problem: SearchProblem, strategy: Strategy, *, test_every_
     """Return the report of a search, with what its verdict covers, and with its bounds."""
     with PREMISES.recording():
         report = _solve(problem, strategy, test_every_step=test_every_step)
+        test_isolation = abilities_of(innermost_system(problem.space.system))._test_isolation
+        is_deterministic = all(found.property != DETERMINISTIC_STEP for found in report.violations)
+        if test_isolation and is_deterministic and "interrupted" not in report.limits_hit:
+            test_isolation(is_scenario=False)
         scoped = with_scope(report, problem, lambda: guide_of(problem.space.system).fatal_properties())
         return _with_search_bounds(scoped, problem.space, problem.predicates)
 

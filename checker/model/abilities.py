@@ -68,6 +68,8 @@ class Abilities(OptionalMembers):
     """Return the source files of the programs that the nodes run."""
     _runs_other_programs: bool = False
     """True if the nodes are processes, whose source is unknown."""
+    _test_isolation: Callable[..., None] | None = None
+    """Raise CannotCheckError if such nodes share state. It is called after a search, and with `is_scenario=True`."""
 
     # --- states -------------------------------------------------------------------------------------------------------
 

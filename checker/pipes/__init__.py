@@ -7,7 +7,7 @@
 
 docs/reference/pipes.md defines the lines, and `protocol.py` reads and writes them. `program.py` runs the program, and
 `connection.py` starts it again. `system.py` takes steps from any state, and `live.py` steps that only go forward.
-`shown.py` repeats a step for a user who debugs.
+`shown.py` repeats a step for a user who debugs. `isolation.py` selects the steps that a new process repeats.
 `build.py` compiles a program.
 """
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import closing, suppress
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -13,11 +15,12 @@ from checker.errors import NondeterminismError, UsageError
 from checker.model.forward import FORWARD
 from checker.model.support.advice import phrase
 from checker.model.support.programs import note_start
-from checker.model.system import ActorId
+from checker.model.system import ActorId, Local, Step
 from checker.pipes.build import SOURCE_WARNINGS
 from checker.pipes.histories import EventHistory
-from checker.pipes.program import Program, ProgramError, shorten
-from checker.pipes.protocol import FormatError, decode, read_announcement, read_answer, take_warnings
+from checker.pipes.isolation import StepSamples
+from checker.pipes.program import Program, ProgramError, ProgramTimeoutError, shorten
+from checker.pipes.protocol import WHOLE, FormatError, decode, read_announcement, read_answer, take_warnings
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
 FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these
@@ -37,6 +40,7 @@ class PipeConnection:
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self.warnings = set(SOURCE_WARNINGS.get(command[0], ()))  # a program prints each only once
         self.taken_warnings: set[str] = set()
+        self.samples = StepSamples()
         self._tests_due = 0
         self._program: Program | None = None
         self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
@@ -132,6 +136,42 @@ class PipeConnection:
             self.drop(self._resting.pop(oldest), program)
         self._resting[reached.digest] = node
         return answer
+
+    def compare_with_new_process(self, nodes: Sequence[Sequence[str]]) -> tuple[list[str], Any, Any] | None:
+        """Give each list of events to a node of a new process, and to one of this process.
+
+        Return the events up to the first answer that differs, and both answers.
+        """
+        with (
+            closing(PipeConnection(self.command, self.timeout_s, self.variables)) as new,
+            suppress(ProgramTimeoutError),
+        ):
+            for events in nodes:
+                taken = new._try_events(events)
+                own = self._try_events([event for event, _, _ in taken])
+                for place, (first, second) in enumerate(zip(taken, own, strict=False), 1):
+                    if first[1] != second[1]:
+                        return [event for event, _, _ in taken[:place]], first[2], second[2]
+        return None
+
+    def _try_events(self, events: Sequence[str]) -> list[tuple[str, Step | None, Any]]:
+        """Return the events that a new node takes, each with its step and its answer.
+
+        This order of events may be impossible in a run. So a failure is no finding, and only ends the list.
+        """
+        node, program, state, taken = next(self.ids), self.program(), None, []
+        try:
+            for event in events:
+                if state is None or not self.announcement.rules_out(Local(json.loads(event)["name"]), state):
+                    (answer,) = self.ask(f'{{"id":{node},"event":{event},"complete":true}}', 1)
+                    step = read_answer(answer, WHOLE)
+                    taken.append((event, step, answer))
+                    state = step.state if step else state
+        except ProgramError as error:
+            if isinstance(error, ProgramTimeoutError):
+                raise
+        self.drop(node, program)
+        return taken
 
 
 _CONNECTIONS: Final[WeakValueDictionary[object, PipeConnection]] = WeakValueDictionary()

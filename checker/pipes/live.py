@@ -115,7 +115,7 @@ class PipeNodes(LiveNodes):
         node = _Node(next(self._connection.ids), self._connection.program())
         self._runs[run], node.events = {actor: node}, [self._starts[actor], *events[:-1]]
         request = f'{{"id":{node.id},"event":{events[-1]},"complete":true}}'
-        step = _read((node, events[-1]), self._connection.repeat(node.id, node.events, request))
+        step = self._read((node, events[-1]), self._connection.repeat(node.id, node.events, request))
         if not isinstance(step, Step):
             raise NondeterminismError(f"{actor} does not take the same events a second time: {step!r}")
         return step.state
@@ -136,7 +136,7 @@ class PipeNodes(LiveNodes):
             answers = self._connection.ask(",".join(requests), len(pairs))
         except ProgramError as error:
             return self._find_failure(pairs, error)
-        return list(map(_read, pairs, answers))
+        return list(map(self._read, pairs, answers))
 
     def _find_failure(self, pairs: list[_Request], error: ProgramError) -> list[Answer]:
         """Return the answers to a line at which the program has failed with *error*."""
@@ -160,9 +160,28 @@ class PipeNodes(LiveNodes):
                 )
             node.program = program
             request = f'{{"event":{event},{node.ending}'
-            return _read((node, event), self._connection.repeat(node.id, earlier, request))
+            return self._read((node, event), self._connection.repeat(node.id, earlier, request))
         except (ProgramError, NondeterminismError) as error:
             return error
+
+    def _read(self, request: _Request, answer: Any) -> Answer:
+        """Return the step in *answer*, and move the node of *request* on."""
+        node, event = request
+        try:
+            step = read_answer(answer, node.state)
+        except ProgramError as error:
+            return error
+        if step is not None:
+            before, node.state, node.answer, events = node.state, step.state, answer, node.events
+            if events is not None:
+                events.append(event)
+                if self._connection.samples.is_due():
+                    self._connection.samples.add(events, event, step, has_changed=step.state != before)
+                if len(events) > MAX_REMEMBERED:
+                    node.events = None
+            if node.unsent is not None:
+                step, node.unsent = after_start(node.unsent, step), None
+        return step
 
     def _end(self, run: int) -> None:
         for node in self._runs.pop(run, {}).values():
@@ -177,24 +196,6 @@ class PipeNodes(LiveNodes):
 @lru_cache(maxsize=4_096)
 def _encode_local(kind: str, number: int) -> str:
     return encode(event_fields(Local(kind, number)))
-
-
-def _read(request: _Request, answer: Any) -> Answer:
-    """Return the step in *answer*, and move the node of *request* on."""
-    node, event = request
-    try:
-        step = read_answer(answer, node.state)
-    except ProgramError as error:
-        return error
-    if step is not None:
-        node.state, node.answer, events = step.state, answer, node.events
-        if events is not None:
-            events.append(event)
-            if len(events) > MAX_REMEMBERED:
-                node.events = None
-        if node.unsent is not None:
-            step, node.unsent = after_start(node.unsent, step), None
-    return step
 
 
 def after_start(start: Step, step: Step) -> Step:

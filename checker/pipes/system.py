@@ -29,21 +29,23 @@ from weakref import WeakValueDictionary
 
 from attrs import evolve
 
-from checker.errors import NondeterminismError, StaleCheckpointError, UsageError, did_you_mean
+from checker.errors import CannotCheckError, NondeterminismError, StaleCheckpointError, UsageError, did_you_mean
 from checker.model.describing.debugging import DEBUGGING, HandlerCall
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.source_lines import LineTracer
+from checker.model.determinism.second_process import SWITCH
 from checker.model.faults.table import FAULTS_AND_DEMANDS, RAFT
 from checker.model.faults.without import read_without, split_settings
 from checker.model.faults.write_faults import FAIL_WRITE, FINISH_WRITE
 from checker.model.live import LiveNodes
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
 from checker.objects.ground.values import freeze
 from checker.pipes.connection import connection_for
 from checker.pipes.histories import EventHistory, history_of, split_events
 from checker.pipes.live import PipeNodes, after_start
-from checker.pipes.program import ProgramError, shorten
+from checker.pipes.program import REFUSAL, ProgramError, shorten
 from checker.pipes.protocol import (
     START,
     WHOLE,
@@ -403,6 +405,8 @@ class PipeSystem:
             if printed.get("text"):
                 self._texts[send.message] = printed["text"]
         after = self._state_of(state.actor, encode_quickly(step.state), reached, _details(answer))
+        if self._connection.samples.is_due():
+            self._connection.samples.add(reached, event, step, has_changed=after.text != state.text)
         after.latest = reached if history is state.first else EventHistory(history, event)
         return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
 
@@ -452,6 +456,22 @@ class PipeSystem:
         if state is None:
             state = self._states[key] = PipeState(self, actor, text, history, details)
         return state
+
+    def _test_isolation(self, *, is_scenario: bool) -> None:
+        """Raise CannotCheckError if recent steps depend on state outside of their node. See `isolation`."""
+        nodes = self._connection.samples.take(self.crash_effects(), is_scenario=is_scenario)
+        if not nodes or os.environ.get(SWITCH) == "off":
+            return
+        with ACTIVITY.during(CommandPhase.AUDITS):
+            found = self._connection.compare_with_new_process(nodes)
+        if found is not None:
+            events, new, used = found
+            raise CannotCheckError(
+                f"{REFUSAL}state that outlives a node, such as a global variable or a static field: "
+                f"{json.loads(events[0])['node']} handles {shorten(self._describe(events))} differently in a new "
+                f"process than after other nodes ({_difference(new, used)}); keep such state in the node or on its "
+                "disk, and take random numbers from its seed"
+            )
 
     # --- states that lack something -----------------------------------------------------------------------------------
 

@@ -17,9 +17,9 @@ from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
 from checker.errors import USER_ERRORS, is_refusal
-from checker.model.abilities import abilities_of, inner_system
+from checker.model.abilities import abilities_of, inner_system, innermost_system
 from checker.model.exclusive import exclusive
-from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR
 from checker.model.support.inherited import SECRETS
 from checker.model.support.programs import programs_of
 from checker.model.system_info import SystemInfo, record_for_pytest
@@ -148,7 +148,8 @@ def begin_run(
     run = ScenarioRun(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
     run.runs_to_end, run.left_out_invariants = overrides.runs_to_end, left_out
     dialect.begin(run)
-    if overrides.system is None:  # else its search names it
+    run.is_in_search = overrides.system is not None
+    if not run.is_in_search:  # else its search names it
         record_for_pytest(_system_info(run))
     return run
 
@@ -258,6 +259,9 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     """
     run.attempt(run.finish)
     system = inner_system(run.setup.system)
+    test_isolation = abilities_of(innermost_system(system))._test_isolation
+    if test_isolation and not run.is_in_search and all(one.check != DETERMINISTIC_STEP for one in run.failures):
+        run.attempt(partial(test_isolation, is_scenario=True))
     if run.current and (take_warnings := abilities_of(system).take_warnings):
         known = len(run.warnings)
         for warning in take_warnings():

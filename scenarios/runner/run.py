@@ -104,6 +104,7 @@ class ScenarioRun(Generic[ClusterT]):
     runs_to_end: bool = False  # a known violation must not hide a later one
     left_out_invariants: Sequence[str] = ()  # of a saved search; they count only if nothing else fails
     ends_early: bool = False  # any violated property decides the verdict
+    is_in_search: bool = False  # a search has started this scenario, and makes the last tests of its system
     skips_cycles: bool = False  # the instance has all lines that will run
     compares_no_states: bool = False  # none of them is `repeat forever`
     variables: dict[str, Plain] = field(factory=dict)

@@ -42,6 +42,8 @@ VARIANTS = {
     "identity_hashes": CRASHES,
     "fail_stop": (*CRASHES, "failed_writes"),
     "second_sync": (*CRASHES, "failed_writes"),
+    "global_vote": CRASHES,
+    "global_counter": CRASHES,
 }
 REAL_CALLS = {  # a part of the line that a refusal must name
     "real_file": "WORLD_FILE",
@@ -182,6 +184,24 @@ def test_check_then_act_without_an_await_is_a_warning_or_a_refusal_with_its_line
     assert any(warning.endswith(f"(src/main.rs:{number})") for warning in report.warnings), report
     with pytest.raises(UsageError, match=rf"use tokio::sync \(src/main.rs:{number}\)"):
         build_program(WORLD / name, strict=True)
+
+
+@pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_vote_in_a_global_is_refused_and_harmless_globals_are_not(name, monkeypatch):
+    monkeypatch.delenv(SWITCH)
+    program = new_program(name)
+
+    assert search(program.with_settings({"row": "global_vote", "fixed": True}), "global_vote", 40).verdict == "pass"
+    with pytest.raises(UsageError, match=r"state that outlives a node.* office handles start, claim"):
+        search(program.with_settings({"row": "global_vote", "fixed": False}), "global_vote", 40)
+
+
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_counter_in_a_global_is_not_deterministic(name):
+    report = search(system_of(name, "global_counter"), "global_counter", 40)
+
+    assert [violation.property for violation in report.violations] == ["deterministic_step"]
 
 
 @pytest.mark.parametrize(("name", "words"), [("go", "atomic"), ("rust", "without an await"), ("java", "lock-order")])

@@ -2,7 +2,10 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"log"
 	"maps"
 	"net"
 	"net/http"
@@ -10,7 +13,10 @@ import (
 	"raftframe"
 	"raftframe/goroutines"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,6 +32,16 @@ type shop struct {
 	isBuying bool
 	replies  chan int
 }
+
+// A real crash would erase these.
+var winner, counter int
+
+// These are harmless: a metric, a pool and a lazily built constant.
+var (
+	claims  atomic.Int64
+	buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+	soldOut = sync.OnceValue(func() error { return errors.New("sold out") })
+)
 
 func main() {
 	if os.Args[1] != "plain" {
@@ -57,15 +73,17 @@ func (s *shop) Handle(event raftframe.Event) bool {
 	case s.Row == "late_response":
 		s.isBuying = true
 		go s.buyWithTimeout(event.Number)
+	case strings.HasPrefix(s.Row, "global"):
+		go s.buy("claim", event.Number+1)
 	default:
-		go s.buy()
+		go s.buy("sell", 0)
 	}
 	return true
 }
 
-func (s *shop) buy() {
+func (s *shop) buy(method string, buyer int) {
 	var ticket int
-	if err := s.node.Call("office", "sell", 0, &ticket); err == nil || s.Row == "refused_connection" && !s.Fixed {
+	if err := s.node.Call("office", method, buyer, &ticket); err == nil || s.Row == "refused_connection" && !s.Fixed {
 		s.tickets = append(s.tickets, ticket)
 	}
 }
@@ -94,6 +112,9 @@ func (s *shop) Serve(_, method string, args json.RawMessage) (any, error) {
 	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
+	if method == "claim" {
+		return s.claim(must(strconv.Atoi(string(args))))
+	}
 	ticket := s.sold + 1
 	if s.Row == "check_then_act" && !s.Fixed {
 		s.mutex.Unlock()
@@ -101,6 +122,25 @@ func (s *shop) Serve(_, method string, args json.RawMessage) (any, error) {
 	}
 	s.sold = ticket
 	return s.issue(ticket)
+}
+
+// claim gives the only ticket to the first buyer.
+func (s *shop) claim(buyer int) (any, error) {
+	log.Print("claim ", claims.Add(1))
+	defer buffers.Put(buffers.Get())
+	switch {
+	case s.Fixed && s.sold == 0:
+		s.sold = 1
+		return 1, s.save(1)
+	case s.Fixed:
+	case s.Row == "global_counter":
+		counter++
+		return counter, nil
+	case winner == 0 || winner == buyer:
+		winner = buyer
+		return 1, nil
+	}
+	return nil, soldOut()
 }
 
 func (s *shop) issue(ticket int) (any, error) {

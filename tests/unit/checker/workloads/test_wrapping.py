@@ -33,7 +33,8 @@ WITHHELD = {
     "move_cost asks the wrapped system itself": {"runner", "stepper"},
     "a sweep asks the wrapped system itself": {"_chooses_losses"},
     "the innermost system is asked itself": {
-        *("_code_key", "_request_threads_for", "_most_writes", "_program_files", "_runs_other_programs")
+        *("_code_key", "_request_threads_for", "_most_writes", "_program_files", "_runs_other_programs"),
+        "_test_isolation",
     },
     "the recovery check asks the wrapped system itself": {"_grace_period_s"},
     "only the workload makes commands": {"takes_commands"},

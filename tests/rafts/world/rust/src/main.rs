@@ -3,6 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::collections::HashSet;
 use std::rc::Rc;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{env, io};
 
@@ -14,6 +16,14 @@ use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+// A real crash would erase these.
+static WINNER: AtomicU64 = AtomicU64::new(0);
+static COUNTER: AtomicU64 = AtomicU64::new(0);
+
+// These are harmless: a metric and a lazily built constant.
+static CLAIMS: AtomicU64 = AtomicU64::new(0);
+static SOLD_OUT: LazyLock<String> = LazyLock::new(|| "sold out".into());
 
 #[derive(Clone)]
 struct Shop {
@@ -44,6 +54,13 @@ impl Service for Shop {
                 self.is_buying.set(true);
                 spawn_local(self.clone().buy_with_timeout(event.number));
             }
+            _ if self.row().starts_with("global") => {
+                let (shop, buyer) = (self.clone(), event.number + 1);
+                spawn_local(async move {
+                    let ticket = shop.host.call::<u64>("office", "claim", buyer).await;
+                    shop.tickets.borrow_mut().extend(ticket);
+                });
+            }
             _ => drop(spawn_local(self.clone().buy())),
         }
         true
@@ -57,6 +74,9 @@ impl Service for Shop {
             let ticket = *self.counter.lock().unwrap() + 1;
             *self.counter.lock().unwrap() = ticket;
             return Ok(ticket.into());
+        }
+        if call.method == "claim" {
+            return self.claim(call.args.as_u64().unwrap()).await.map(Value::from).ok_or_else(|| SOLD_OUT.clone());
         }
         let mut sold = self.sold.lock().await;
         let ticket = *sold + 1;
@@ -97,6 +117,19 @@ impl Shop {
         let confirmed = timeout(SECOND, receiver.recv()).await.ok().and_then(Result::ok);
         self.tickets.borrow_mut().push(confirmed.unwrap_or(ticket));
         self.is_buying.set(false);
+    }
+
+    /// Gives the only ticket to the first buyer.
+    async fn claim(&self, buyer: u64) -> Option<u64> {
+        eprintln!("claim {}", CLAIMS.fetch_add(1, SeqCst));
+        if self.has_bug("global_counter") {
+            return Some(COUNTER.fetch_add(1, SeqCst) + 1);
+        } else if self.has_bug("global_vote") {
+            let winner = WINNER.compare_exchange(0, buyer, SeqCst, SeqCst).err().unwrap_or(buyer);
+            return (winner == buyer).then_some(1);
+        }
+        let is_first = std::mem::replace(&mut *self.sold.lock().await, 1) == 0;
+        (is_first && self.save(1).await.is_ok()).then_some(1)
     }
 
     async fn issue(&self, ticket: u64) -> io::Result<u64> {

@@ -15,6 +15,14 @@ import raftframe.*;
 public final class Main implements Service {
     private enum Seat { A, B, C, D }
 
+    // A real crash would erase these.
+    private static long winner;
+    private static long lastTicket;
+
+    // These are harmless: a metric and a lazily built constant.
+    private static final AtomicLong CLAIMS = new AtomicLong();
+    private static String soldOut;
+
     private final Host host;
     private final String row;
     private final boolean isFixed;
@@ -49,6 +57,8 @@ public final class Main implements Service {
             return false;
         } else if (row.equals("late_response")) {
             buyWithTimeout(event.number());
+        } else if (row.startsWith("global")) {
+            host.call("office", "claim", event.number() + 1, Long.class).thenAccept(tickets::add);
         } else {
             var ticket = host.call("office", "sell", 0, Long.class);
             (hasBug("refused_connection") ? ticket.exceptionally(error -> 0L) : ticket).thenAccept(tickets::add);
@@ -69,8 +79,25 @@ public final class Main implements Service {
             case "check_then_act" -> isFixed ? increment() : setSold(sold() + 1);
             case "explicit_lock" -> incrementUnderLock();
             case "atomics" -> isFixed ? counter.incrementAndGet() : getThenSet();
+            case "global_vote", "global_counter" -> clerk.submit(() -> claim(call.args().asLong())).get();
             default -> clerk.submit(() -> issue(++sold)).get();
         };
+    }
+
+    /** Gives the only ticket to the first buyer. */
+    private long claim(long buyer) throws CallException {
+        System.out.println("claim " + CLAIMS.incrementAndGet());
+        if (hasBug("global_counter")) {
+            return ++lastTicket;
+        } else if (!isFixed && (winner == 0 || winner == buyer)) {
+            winner = buyer;
+            return 1;
+        } else if (isFixed && sold++ == 0) {
+            save(1);
+            return 1;
+        }
+        soldOut = soldOut == null ? String.join(" ", "sold", "out") : soldOut;
+        throw new CallException(soldOut);
     }
 
     private synchronized long sold() {
