@@ -262,7 +262,8 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     test_isolation = abilities_of(innermost_system(system))._test_isolation
     if test_isolation and not run.is_in_search and all(one.check != DETERMINISTIC_STEP for one in run.failures):
         run.attempt(partial(test_isolation, is_scenario=True))
-    if run.current and (take_warnings := abilities_of(system).take_warnings):
+    take_warnings = abilities_of(run.setup.system).take_warnings or abilities_of(system).take_warnings
+    if run.current and take_warnings:
         known = len(run.warnings)
         for warning in take_warnings():
             if all(warning != earlier.message for earlier in run.warnings):  # a search may have given it

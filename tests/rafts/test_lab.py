@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from checker import AdapterError, UsageError, lab_adapter
+from checker.raft.adapter.commands import numbers_in
 from checker.raft.lab import build_solution
 from scenarios.commands import lab
 from scenarios.raft.adapter.portable import FOLDER
@@ -231,6 +232,10 @@ def test_loop_variables_mean_what_the_go_mod_of_the_solution_says(release, last,
 
     with pytest.raises(UsageError, match=f"panic: {last}"):
         solution(more=more + "var peersOf [3]int\n").validate()
+
+
+def test_linearizable_can_read_the_numbers_of_the_commands(solution):
+    assert numbers_in("107", solution().probes.trial.command_pattern) == (7,)
 
 
 def test_a_solution_may_have_a_generic_method(solution):

@@ -13,13 +13,14 @@ from typing import Any, Final, NamedTuple, cast
 
 from attrs import evolve, frozen
 
+from checker.model.caveats import Caveat, CaveatKind
 from checker.model.faults.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.model.preemption import holds_thread
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
 from checker.raft import properties as shared
-from checker.raft.adapter.commands import numbers_in
+from checker.raft.adapter.commands import NumberPattern, numbers_in
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation
@@ -257,6 +258,12 @@ _UNKNOWN_TERM: Final = -1
 _QUEUED: Final = -2
 """The same for a command that was left in a queue. Nobody knows yet which entry it gets. That holds for all later
 commands too, because the entry that follows one may be the queued command's."""
+_OPAQUE_GAP: Final = Caveat(
+    "linearizable could not judge the answer to a command that was queued, refused or hit by a fault, because the "
+    "commands in the log do not show their numbers: put the number into each command as decimal digits, or decode the "
+    f"commands for `log` {IN_SERVER}",
+    CaveatKind.INCONCLUSIVE,
+)
 
 
 class _Sought(NamedTuple):
@@ -287,6 +294,7 @@ class _Seen:
     sought: tuple[_Sought, ...] = ()
 
 
+type _FindPattern = Callable[[], NumberPattern | None]
 _CALLS: Final = ("command", "read", PARTIAL_COMMAND, MISDIRECTED_COMMAND)
 
 
@@ -336,16 +344,13 @@ def _late_index(seen: _Seen, server: ActorId, term: int, log: Log, commit: int) 
     return log.base_index if log.base_term > term else 0
 
 
-def _without_entry(seen: _Seen, call: Local) -> int | None:
-    """Return the number of the command that *call* has just given, unless its entry is certain."""
-    if call.kind == MISDIRECTED_COMMAND:
-        return FIRST_MISDIRECTED + call.number
-    if call.kind != "read" and (seen.commands[-1][2] < 0 or any(one[0] == call.number for one in seen.doubtful)):
-        return call.number
-    return None
+def _lacks_entry(seen: _Seen, number: int) -> bool:
+    """Check whether the entry of the command *number* was uncertain at its call."""
+    has_no_place = number >= FIRST_MISDIRECTED or any(one[0] == number and one[2] < 0 for one in seen.commands)
+    return has_no_place or any(one[0] == number for one in seen.doubtful)
 
 
-def _seek_entries(seen: _Seen, pattern: str, log: Log, commit: int) -> Iterator[_Sought]:
+def _seek_entries(seen: _Seen, pattern: NumberPattern, log: Log, commit: int) -> Iterator[_Sought]:
     """Yield the sought commands after *log* is read up to *commit*. An unreadable entry may be that of any of them."""
     given = {one[0] for one in (*seen.commands, *seen.sought)}
     start = min(one.end for one in seen.sought)
@@ -357,15 +362,22 @@ def _seek_entries(seen: _Seen, pattern: str, log: Log, commit: int) -> Iterator[
             yield _Sought(number, max(end, commit), (*indexes, *new))
 
 
-def _follow_clients(find_pattern: Callable[[], str] | None, seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
+def _follow_clients(
+    find_pattern: _FindPattern | None, doubt: Callable[[Caveat], object], seen: _Seen, news: tuple[Any, ...]
+) -> MonitorMove:
     actor, call, answers, log, commit, has_reads, place, has_led, *for_replies = news
     seen = seen if call is None else _after_call(seen, actor, call, place)
     if find_pattern is not None:
         earlier_commit, hides_commits = for_replies
-        if call is not None and (number := _without_entry(seen, call)) is not None and find_pattern():
-            seen = evolve(seen, sought=(*seen.sought, _Sought(number, earlier_commit)))
-        if seen.sought:
-            seen = evolve(seen, sought=() if hides_commits else (*_seek_entries(seen, find_pattern(), log, commit),))
+        if call is not None and call.kind != "read":
+            number = call.number + FIRST_MISDIRECTED * (call.kind == MISDIRECTED_COMMAND)
+            if _lacks_entry(seen, number) and find_pattern():
+                seen = evolve(seen, sought=(*seen.sought, _Sought(number, earlier_commit)))
+        named = (answer.value if answer.kind == "read" else answer.number for answer in answers)
+        if any(one is not None and _lacks_entry(seen, one) for one in named) and not find_pattern():
+            doubt(_OPAQUE_GAP)
+        if seen.sought and (pattern := find_pattern()):
+            seen = evolve(seen, sought=() if hides_commits else (*_seek_entries(seen, pattern, log, commit),))
     return _judge_answers(seen, actor, answers, log, commit, has_reads=has_reads, has_led=has_led)
 
 
@@ -640,14 +652,16 @@ NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
 
 
 def safety_properties(
-    reader: Reader, features: Collection[str], find_pattern: Callable[[], str] | None
+    reader: Reader, features: Collection[str], find_pattern: _FindPattern | None, doubt: Callable[[Caveat], object]
 ) -> tuple[Property, ...]:
     """Return the properties that every Raft must have, and those of its *features*. *reader* reads its messages.
 
     *find_pattern* returns the `number_pattern` of its commands. It is None if the adapter confirms commands by itself.
+    *doubt* gets a warning if an answer cannot be judged.
     """
     observe = partial(_client_news, "reads" in features, find_pattern is not None)
-    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), observe, partial(_follow_clients, find_pattern)),)
+    follow = partial(_follow_clients, find_pattern, doubt)
+    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), observe, follow),)
     if "sessions" in features:
         linearizable = Monitor("linearizable", _SeenCommands(), _session_news, _follow_sessions)
         clients = StepRule("applied_once", _applied_once), linearizable

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, nullcontext, suppress
 from functools import partial, wraps
 from operator import attrgetter
@@ -34,7 +34,7 @@ from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
-from checker.raft.adapter.commands import describe_difference, number_pattern
+from checker.raft.adapter.commands import NumberPattern, describe_difference, differ_only_in_number, number_pattern
 from checker.raft.adapter.errors import AdapterError, ImpossibleValueError
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader, without_snapshots
 from checker.raft.adapter.live import timer_names
@@ -54,7 +54,7 @@ from checker.raft.view import (
     MessageView,
     ServerView,
 )
-from checker.runs.run import Packet
+from checker.runs.run import Found, Packet
 
 MOST_UNSEEN_WORK: Final = 16  # background events in a row that show no effect; live nodes cannot tell if they have one
 MOST_ROUNDS: Final = 8
@@ -96,7 +96,7 @@ class TrialResult:
     error: AdapterError | None
     working_timers: frozenset[tuple[str, str]] = frozenset()
     election_ticks: int = 0
-    command_pattern: str = ""
+    command_pattern: NumberPattern | None = None
 
 
 def run_trial(
@@ -170,7 +170,7 @@ class Trial(FaultFreeRun):
         self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
         self.greetings: frozenset[str] = frozenset()
         self.has_lease = self.forgets = False
-        self.command_pattern = ""
+        self.command_pattern: NumberPattern | None = None
         self.reads_messages = len(self.names) > 1
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
@@ -451,7 +451,8 @@ class Trial(FaultFreeRun):
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
             f"command into `log`",
         )
-        self.command_pattern = number_pattern(*commands) if len(commands) == 2 else ""
+        if self.stepper.has_replies and "sessions" not in self.features and len(commands) == 2:
+            self._find_numbers(commands)
         executed = self.first.executed
         self.expect(
             executed == (0, 1) or (executed is None and "sessions" not in self.features),
@@ -468,6 +469,23 @@ class Trial(FaultFreeRun):
             f'and reply= must turn it into {{"command": number}}, or else reply(number, result) must accept the '
             "result of a Python node's call",
         )
+
+    def _find_numbers(self, commands: Sequence[object]) -> None:
+        """Learn where a command shows its number. Only further numbers tell that place from a counter or an id."""
+        samples, sent, answers = dict(enumerate(commands)), [*self.sent], [*self.answers]
+
+        def give_more() -> None:
+            with suppress(Found):
+                for number in (251, 97):
+                    if self.beat_until(partial(self.run.fire_event, 0, Local("command", number))):
+                        samples.update((number, entry.command) for entry in self.first.log.entries[-1:])
+
+        if not differ_only_in_number(*commands):
+            self.try_feature("commands", give_more)
+            self.sent, self.answers = sent, answers
+            if len(samples) < 4:
+                return
+        self.command_pattern = number_pattern(samples)
 
     def _check_commit(self, last: int) -> None:
         def has_reached(field: str, name: str) -> bool:  # each heartbeat may append a further entry

@@ -162,6 +162,9 @@ class AdapterGuide(RaftGuide):
             return name if name == "expire" else ELAPSE
         return PARTIAL_EXPIRE
 
+    def doubts(self) -> Sequence[str]:
+        return [*self._raft.doubts]
+
     def own_properties(self) -> Sequence[Property]:
         """Return Raft's properties and the rules of figure 2, which read the servers of this size."""
         return (*self._raft.properties, *self._raft.rules)

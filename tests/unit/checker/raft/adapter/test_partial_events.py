@@ -1,5 +1,7 @@
 """A fault can come between an event and the work that the adapter joins to it."""
 
+import random
+import uuid
 from functools import partial
 
 import pytest
@@ -333,3 +335,58 @@ def test_a_read_must_not_miss_a_confirmed_command_that_was_queued():
 
     with pytest.raises(Found, match="linearizable"):
         take(run, (0, "read"))
+
+
+def random_id(number):
+    return uuid.UUID(bytes=random.Random(number).randbytes(16))
+
+
+ENCODINGS = {
+    "random id": lambda _server, number: [str(random_id(number)), "put", number],
+    "offset": lambda _server, number: 100 + number,
+    "counter": lambda server, number: f"{server.name}:{len(server.log) + len(server.queue)} x={number}",
+    "digits in binary data": lambda _server, number: f"\x08\x01\x12{len(str(number)):c}{number}",
+    "opaque": lambda _server, number: random_id(number).hex,
+    "opaque with a counter": lambda server, number: [len(server.log) + len(server.queue), random_id(number).hex],
+}
+
+
+def with_encoding(program, encode):
+    """Return an adapter of *program* whose log has encoded commands. Only its replies show their numbers."""
+
+    class Encoding(program):
+        def propose(self, command):
+            return super().propose([encode(self, command), command])
+
+    def server(one):
+        return small_raft.server(one) | {"log": [(term, command[0]) for term, command in one.log]}
+
+    def reply(output):
+        return {"command": output["command"][1]}
+
+    return RaftAdapter(partial(cluster, Encoding), server=server, reply=reply, servers=3, without=["split_votes"])
+
+
+@pytest.mark.parametrize("name", ENCODINGS)
+@pytest.mark.parametrize(("program", "verdict"), [(ConfirmsAsFollower, "fail"), (KeepsItsQueue, "pass")])
+def test_a_queued_command_is_judged_in_any_encoding_or_else_nothing_passes(program, verdict, name, tmp_path):
+    globals()["encoded"], file = with_encoding(program, ENCODINGS[name]), tmp_path / "queued.scenario"
+    lines = 'elect s1\nevent "partial command" s1\nelect s2\nheartbeat s2\nsettle\nelect s1\nheartbeat s1\nsettle\n'
+    file.write_text(f"scenario: deposed with a queue\nsystem: {__name__}:encoded\n\n{lines}")
+
+    (result,) = run_file(file).instances
+
+    assert result.verdict == ("unknown" if "opaque" in name else verdict)
+
+
+@pytest.mark.parametrize(("name", "verdict"), [("random id", "pass"), ("counter", "pass"), ("opaque", "unknown")])
+def test_random_simulation_passes_only_if_it_can_read_the_commands(name, verdict):
+    report = search(with_encoding(KeepsItsQueue, ENCODINGS[name]), 100)
+
+    assert (report.verdict, "decimal digits" in (report.not_explored or "")) == (verdict, verdict == "unknown")
+
+
+def test_opaque_commands_pass_if_none_is_queued_or_refused():
+    raft = with_encoding(GroupCommit, ENCODINGS["opaque"])
+
+    assert check(raft, properties=raft.properties, bounds=Bounds({"timeouts": 1, "commands": 1})).verdict == "pass"
