@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import Final
 
@@ -13,10 +14,10 @@ from checker.errors import UsageError
 from checker.search.report import Counterexample
 from checker.traces.files import write_file
 from checker.views.index_page import file_names
-from scenarios.commands.check.files import beside, report_paths, scenario_text
+from scenarios.commands.check.files import beside, is_free, report_paths, scenario_text
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.check.subject import Subject
-from scenarios.saved_reports import write_report
+from scenarios.saved_reports import without_checksum, write_report
 
 _UNSAVED: Final = Path("draft.scenario")
 
@@ -62,11 +63,24 @@ class DraftFiles:
             options = self._options if found.seed is None else evolve(self._options, seed=found.seed)
             with DRAFTING:
                 text = scenario_text(options, self._subject, found, path)
-            before = path.read_bytes() if path.exists() else None
-            self._before.setdefault(path, before)
-            (write_report if self._saves_reports else write_file)(path, text)
+            self._write(path, text)
             self._paths[found.property, self._name(found)] = path
             return path
+        return None
+
+    def _write(self, path: Path, text: str) -> None:
+        self._before.setdefault(path, path.read_bytes() if path.exists() else None)
+        (write_report if self._saves_reports else write_file)(path, text)
+
+    def set_aside(self, found: Counterexample) -> Path | None:
+        """Return a copy of the draft of *found* that no other failure will replace, if it has a draft."""
+        if (path := self.path_of(found)) is None or self._options.keep_going:
+            return path
+        copies = (path.with_stem(f"{path.stem}_earlier_{number}") for number in count(1))
+        with suppress(OSError, UsageError):
+            copy = next(one for one in copies if one not in self._before and is_free(one))
+            self._write(copy, without_checksum(path.read_text(encoding="utf-8")))
+            return copy
         return None
 
     def portable_text(self, found: Counterexample) -> str | None:

@@ -159,7 +159,7 @@ def report_paths(found: Counterexample, name: str) -> tuple[Path, Path]:
     stem = name or re.sub(r"\W+", "_", found.property)[:LONGEST_NAME]
     stems = chain([stem], (f"{stem}_{number}" for number in count(2)))
     pairs = ((REPORTS / f"{one}.scenario", REPORTS / f"{one}.html") for one in stems)
-    return next(pair for pair in pairs if all(map(_is_free, pair)))
+    return next(pair for pair in pairs if all(map(is_free, pair)))
 
 
 def _save_report(
@@ -182,7 +182,8 @@ def _save_report(
     return written
 
 
-def _is_free(path: Path) -> bool:
+def is_free(path: Path) -> bool:
+    """Check whether a file that nobody has asked for may be written at *path*."""
     return not os.path.lexists(path) or is_saved_report(path)
 
 

@@ -45,6 +45,7 @@ class PartialResults:
         self._progress: SearchProgress | None = None
         self._findings: dict[Signature, str] = {}
         self.earlier_runs: dict[str, tuple[Draft, str]] = {}  # from before a restart, each with its scenario
+        self._earlier_files: dict[str, Path] = {}  # of those runs
 
     def on_progress(self, progress: SearchProgress) -> None:
         """Keep *progress*, and show it."""
@@ -85,10 +86,13 @@ class PartialResults:
 
     def before_restart(self) -> PartialResults:
         """Keep the failures for a search that begins again. Their states belong to nodes that are about to go."""
-        for name, found in self._drafts.items():
-            if name not in self.earlier_runs and self.files is not None and (text := self.files.portable_text(found)):
+        for key, found in self._drafts.items():
+            is_new = all(draft.signature() != found.signature() for draft, _ in self.earlier_runs.values())
+            if is_new and self.files is not None and (text := self.files.portable_text(found)):
+                name = str(found.signature()) if key in self.earlier_runs else key
                 draft = Draft.of(found.property, found.reason, found.schedule, found.space)
                 self.earlier_runs[name] = evolve(draft, provisional=found.signature()), text
+                self._earlier_files |= {name: path} if (path := self.files.set_aside(found)) else {}
         self._drafts = {name: draft for name, (draft, _) in self.earlier_runs.items()}
         self._findings = {draft.signature(): draft.reason for draft in self._drafts.values()}
         return self
@@ -98,8 +102,10 @@ class PartialResults:
         for name, (draft, text) in [*self.earlier_runs.items()]:
             if not still_fails(text, draft.property) and not REQUESTS:
                 del self.earlier_runs[name], self._drafts[name], self._findings[draft.signature()]
+                self._earlier_files.pop(name, None)
         if self.files is not None:
-            self.files.withdraw([str(self.files.path_of(draft)) for draft in self._drafts.values()])
+            paths = (*map(self.files.path_of, self._drafts.values()), *self._earlier_files.values())
+            self.files.withdraw([*map(str, paths)])
         for name in sorted(self._announced.keys() - {draft.property for draft in self._drafts.values()}):
             path = self._announced.pop(name)
             click.echo(one_line(f"withdrawn: {path}, which fails only if the nodes share a library's state"), err=True)
@@ -111,8 +117,17 @@ class PartialResults:
 
     def withdraw(self, report: Report, files: WrittenFiles) -> None:
         """Remove the drafts that are not among the *files* of the final *report*. Say which failures were false."""
+        kept = [path for paths in files.findings for path in paths.values()]
+        for name, path in self._earlier_files.items():
+            draft, reported = self.earlier_runs[name][0], report.violations or self._unreplayed[-1:]
+            if str(path) not in kept and not any(_is_same_bug(draft, found) for found in reported):
+                kept.append(str(path))
+                self._announced.pop(draft.property, None)
+                click.echo(
+                    one_line(f"kept: {path}, with {draft.signature()} from before the search restarted"), err=True
+                )
         if self.files is not None:
-            self.files.withdraw([path for paths in files.findings for path in paths.values()])
+            self.files.withdraw(kept)
         pairs = [*zip(report.violations, files.findings, strict=False)]
         shown = {found.property for found, _ in pairs}
         saved = {found.property for found, paths in pairs if scenario_kind(self._options) in paths}
@@ -206,6 +221,11 @@ class PartialResults:
 def _kind_of(found: Counterexample) -> tuple[str, str]:
     """Return the property and the exception of *found*. A replay may meet another one than its run has."""
     return found.property, found.signature().exception
+
+
+def _is_same_bug(one: Counterexample, other: Counterexample) -> bool:
+    """Compare the signatures without their rules, which only a shrunk run has in full."""
+    return evolve(one.signature(), rule="") == evolve(other.signature(), rule="")
 
 
 def _replaces(found: Counterexample, earlier: Counterexample) -> bool:

@@ -172,32 +172,52 @@ def test_a_finding_outlasts_a_restart(second_search, flags, call, monkeypatch):
 
     assert (code, "is_low" in output, "withdrawn" in errors) == (1, True, False)
     assert flags or call("run", "reports/is_low.scenario")[0] == 1
+    assert second_search == "runs out of time" or not [*Path().glob("reports/*earlier*")]  # a forced stop deletes none
 
 
-TWO_ERRORS = """
-from checker import EventKind
+THREE_BUGS = """
+from checker import EventKind, Step
 
 class Errors:
-    actors, local_kinds = ("a",), (EventKind("look", "look"), EventKind("share", "share"))
+    actors, local_kinds = ("a",), tuple(EventKind(kind, kind) for kind in ("look", "share", "add"))
     def initial(self, actor):
         return 0
     def step(self, actor, count, event):
-        return {}[0] if event.kind == "look" else 1 / 0
+        return {}[0] if event.kind == "look" else 1 / 0 if event.kind == "share" else Step(count + 1)
+
+def is_even(counts):
+    return counts["a"] % 2 == 0
 """
 
 
-def test_a_finding_is_named_if_the_search_after_a_restart_reports_another_one(call, monkeypatch):
-    def find_the_other():
-        spent = "look" if "KeyError" in Path("reports/no_handler_error.scenario").read_text() else "share"
-        other = lambda **named: check(**named | {"bounds": Bounds({spent: 0})})  # noqa: E731
-        monkeypatch.setattr("scenarios.commands.check.searching.check", other)
+@pytest.mark.parametrize(
+    ("flags", "files"),
+    [((), "reports/*.scenario"), (("--write", "a.scenario"), "a*.scenario"), (("--keep-going",), "reports/*.scenario")],
+)
+@pytest.mark.parametrize("later", ["ZeroDivisionError", "is_even"])
+def test_a_finding_keeps_a_file_if_the_search_after_a_restart_reports_another_one(
+    later, flags, files, call, monkeypatch
+):
+    def search_only(kind):
+        def search(**named):
+            return check(
+                **named | {"bounds": Bounds({other: 0 for other in ("look", "share", "add") if other != kind})}
+            )
 
-    Path("errors.py").write_text(TWO_ERRORS)
-    restart_in_confirmation(monkeypatch, find_the_other)
+        monkeypatch.setattr("scenarios.commands.check.searching.check", search)
 
-    code, output, _ = call("check", "--system", "errors.py:Errors", "--runs", "50", "--workers", "1")
+    Path("errors.py").write_text(THREE_BUGS)
+    search_only("look")
+    restart_in_confirmation(monkeypatch, lambda: search_only("add" if later == "is_even" else "share"))
 
-    assert (code, "KeyError" in output, "ZeroDivisionError" in output) == (1, True, True)
+    system = "--system", "errors.py:Errors", "--invariant", "errors.py:is_even"
+    code, output, errors = call("check", *system, "--runs", "50", "--workers", "1", *flags)
+
+    replays = {str(path): call("run", str(path))[1] for path in Path().glob(files)}
+    first = [path for path, text in replays.items() if "KeyError" in text]
+    assert (code, "KeyError" in output, later in output, "withdrawn" in errors) == (1, True, True, False)
+    assert (len(replays), len(first), any(later in text for text in replays.values())) == (2, 1, True)
+    assert f"kept: {first[0]}" in errors or first[0] in output
 
 
 @pytest.mark.parametrize("before", [None, "my notes\n"])
