@@ -65,6 +65,7 @@ PARTIAL_TIMER: Final = "partial timer"
 FORWARD_EVENTS: Final = (PARTIAL_EXPIRE, PARTIAL_TIMER, *PREEMPTIBLE_EVENTS)
 """Random runs take these in place of the whole events, which would look ahead."""
 PARTIAL_COMMAND: Final = "partial command"
+RULES_ABOUT_CRASHES: Final = ("persistence",)  # a scenario checks each only if it needs the feature of that name
 ENOUGH_SESSIONS: Final = 100  # for all clients of a search, and of a scenario before it
 MOST_OPEN_CALLS: Final = 64  # that a scheduler gives up in a row
 CHANGES: Final = ("add", "remove", "demote", "change_voters")  # the events that change the members

@@ -9,19 +9,7 @@ from typing import Final
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.diagnostics import did_you_mean, suggest
 from scenarios.language.loaded import Header
-from scenarios.language.terms import (
-    Amount,
-    Compare,
-    Contains,
-    InvariantHolds,
-    Node,
-    Number,
-    Selector,
-    Starts,
-    Text,
-    Value,
-    Word,
-)
+from scenarios.language.terms import Amount, Compare, Contains, Node, Number, Selector, Starts, Text, Value, Word
 from scenarios.language.tree import Crash, Eventually, RunUntil
 from scenarios.raft.store import HINT, command_text, is_operation
 from scenarios.raft.tree import (
@@ -139,8 +127,6 @@ def needs_of(node: Node) -> Iterable[str | None]:
             return {"joint" if node.style == "joint" else None, "learners" if learner else None}
         case Crash(losing_unsynced=True):
             return {"unsynced"}
-        case InvariantHolds(name="persistence"):  # only a scenario that needs this feature checks the rule
-            return {"persistence"}
         case Disk():
             return {"async_storage" if node.action in ("hold", "release") else "disk_faults"}
         case Selector(name="learner" | "learners", kind="role"):

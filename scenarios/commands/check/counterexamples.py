@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import evolve
 
+from checker.model.abilities import abilities_of
 from checker.model.forward import is_long_run
 from checker.model.properties import Property, as_property
 from checker.model.temporal import Eventually
@@ -47,7 +48,8 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, ori
 
     *origin* has the header lines about the command. Raise ValueError if no scenario can show the run.
     """
-    setup = own_dialect(_header_of_variant(failure, header), "", {failure.property} & {"persistence"})  # as its file
+    needs = {failure.property} & {*abilities_of(failure.space.system).rules_about_crashes}  # as its file will
+    setup = own_dialect(_header_of_variant(failure, header), "", needs)
     name, keys = _name_in_header(setup, failure.property), ("eventually", "invariant")
     # The file leaves out the user's other properties, whose bugs must not fail it.
     setup.references = [(key, one) for key, one in setup.references if key not in keys or property_name(one) == name]

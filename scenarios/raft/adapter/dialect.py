@@ -132,8 +132,8 @@ class AdaptedRaft(RaftDialect):
     @property
     def standard_properties(self) -> tuple[Property, ...]:
         """A Raft that stores too little would fail every scenario. So that rule holds in those about persistence."""
-        rules = (rule for rule in self.system.rules if rule.name != "persistence" or rule.name in self.needs)
-        return (*self.system.properties, *rules)
+        skipped = {*self.system.rules_about_crashes} - {*self.needs}
+        return (*self.system.properties, *(rule for rule in self.system.rules if rule.name not in skipped))
 
     @property
     def searched_properties(self) -> tuple[Property, ...]:

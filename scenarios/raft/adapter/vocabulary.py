@@ -6,7 +6,8 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.raft.features import PARTIAL_EVENTS, TICKS
+from checker.raft.features import PARTIAL_EVENTS, RULES_ABOUT_CRASHES, TICKS
+from scenarios.language.terms import InvariantHolds, Node
 from scenarios.raft import checks, words
 from scenarios.raft.adapter.replacements import SWITCHES, check_features, check_portability, lint_replacements
 from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
@@ -15,12 +16,19 @@ from scenarios.raft.vocabulary import ANY_RAFT
 
 RULE_NAMES: Final = (
     *("current_term", "one_vote", "election_restriction", "majority_of_votes", "consistency_check", "truncation"),
-    *("follower_commit", "leader_commit", "applying", "persistence"),
+    *("follower_commit", "leader_commit", "applying", *RULES_ABOUT_CRASHES),
 )
 """The step rules of figure 2. `lint` imports no adapter, so they are spelled out."""
 
 _EVENTS: Final = ("command", "read", "compact", "timer", "fail_call")
 _FEATURE_OF: Final = {"expire": None, "forget": None, "unreachable": "reports", "snapshot_failed": "reports"}
+
+
+def _needs_of(node: Node) -> set[str | None]:
+    if isinstance(node, InvariantHolds) and node.name in RULES_ABOUT_CRASHES:
+        return {node.name}
+    return {*checks.needs_of(node)} & {"progress", "joint", "learners"}
+
 
 ADAPTED_RAFT: Final = evolve(
     ANY_RAFT,
@@ -31,7 +39,7 @@ ADAPTED_RAFT: Final = evolve(
     },
     checks=(*ANY_RAFT.checks, checks.check_store_commands, check_portability, check_features),
     lints=(lint_replacements,),
-    needs_of=lambda node: {*checks.needs_of(node)} & {"progress", "joint", "learners", "persistence"},
+    needs_of=_needs_of,
     events=_EVENTS,
     invariants=(*ANY_RAFT.invariants, "applied_once", *RULE_NAMES),
     facets=("state", "log", "messages", "clients"),
