@@ -80,7 +80,7 @@ SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
 WAITING_STEPS, COUNT_STEPS, SIMULATED_STEPS = 1_500, 1_500, 500
 MOST_HOLDS: Final = 12  # places at which a saved hold of a thread is tried, after a new wait
 SLOW_STEP_COST: Final = 5  # steps that a new one on asyncio or threads adds at least; it replays a node's history
-MOST_COUNTED_RUNS: Final = 16  # that a caller continues with a recovery check
+MOST_COUNTED_RUNS: Final = 16  # of one kind of variant, that a caller continues with a recovery check
 MOST_REPEATS: Final = 100  # of an event, until the next saved step applies
 LEAST_COST: Final = 20  # steps that a run counts as, or a tiny system would repeat the same runs a thousand times
 MOST_DETOURS: Final = 8  # other moves before a saved step is skipped
@@ -297,11 +297,11 @@ class NearbySearch:
 
     def _likeliest_variants(self) -> list[list[SavedStep]]:
         counts = self._count_variants()
-        variants = counts.likely()
+        variants = counts.likeliest(MOST_COUNTED_RUNS)
         if self.only_waits_longer:
-            every = chain([list(self.steps)], variants, counts.others())
-            variants = (steps for steps in every if len(steps) >= len(self.steps))
-        return [*self._other_readings(), *islice(variants, MOST_COUNTED_RUNS)]
+            every = chain([list(self.steps)], counts.likely(), counts.others())
+            variants = islice((steps for steps in every if len(steps) >= len(self.steps)), MOST_COUNTED_RUNS)
+        return [*self._other_readings(), *variants]
 
     def _other_readings(self) -> list[list[SavedStep]]:
         """Return the saved steps as another release meant them, if that differs."""

@@ -7,7 +7,7 @@ needs more ticks, and one more retry needs another round of a timer and a lost m
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, islice
 from typing import Final, NamedTuple
 
 from attrs import evolve
@@ -43,15 +43,34 @@ class CountVariants:
         self._steps, self._kinds, self._faults = steps, kinds, faults
         self._known = {tuple(map(_shape, steps))}
         self._groups = self._find_groups()
+        self._armed = {
+            at: armed for at, step in enumerate(steps) if step.verb == EVENT and (armed := armed_by(step.kind))
+        }
 
     def likely(self) -> Iterator[list[SavedStep]]:
         """Yield the steps with a fault at another write, and with another count of what they repeat already."""
-        repeated = [group for group in self._groups if max(loop.rounds for loop in group) > 1]
-        return self._new(chain(self._with_other_writes(), self._with_longer_waits(), self._with_other_rounds(repeated)))
+        writes = self._with_other_writes([self._armed, *self._each_armed()])
+        return self._new(chain(writes, self._with_longer_waits(), self._with_other_rounds(self._repeated())))
+
+    def likeliest(self, most: int) -> Iterator[list[SavedStep]]:
+        """Yield the first *most* `likely` variants of each kind, so that a run with many faults gets all kinds."""
+        kinds = (
+            self._with_other_writes([self._armed]),
+            self._with_other_writes(self._each_armed()),
+            self._with_longer_waits(),
+            self._with_other_rounds(self._repeated()),
+        )
+        return chain.from_iterable(islice(self._new(variants), most) for variants in kinds)
 
     def others(self) -> Iterator[list[SavedStep]]:
         """Yield the steps with a repetition of what they do only once."""
         return self._new(self._with_other_rounds(self._groups))
+
+    def _each_armed(self) -> list[list[int]]:
+        return [[at] for at in self._armed]
+
+    def _repeated(self) -> list[list[_RepeatedBlock]]:
+        return [group for group in self._groups if max(loop.rounds for loop in group) > 1]
 
     def _new(self, variants: Iterator[list[SavedStep]]) -> Iterator[list[SavedStep]]:
         for variant in variants:
@@ -66,16 +85,13 @@ class CountVariants:
                 for step in self._steps
             ]
 
-    def _with_other_writes(self) -> Iterator[list[SavedStep]]:
-        """Move all faults that wait for a write by the same distance, and each one alone. The nearest come first."""
+    def _with_other_writes(self, groups: Sequence[Collection[int]]) -> Iterator[list[SavedStep]]:
+        """Move the armed faults at the indexes of each group by the same distance. The nearest writes come first."""
         names = {armed: kind for kind in self._kinds if (armed := armed_by(kind))}
-        saved = {
-            at: armed for at, step in enumerate(self._steps) if step.verb == EVENT and (armed := armed_by(step.kind))
-        }
         distances = range(1, max((write for _, write in names), default=0))
         for distance in (sign * distance for distance in distances for sign in (1, -1)):
-            moved = {at: names.get((fault, write + distance)) for at, (fault, write) in saved.items()}
-            for places in (moved, *([at] for at in moved)):
+            moved = {at: names.get((fault, write + distance)) for at, (fault, write) in self._armed.items()}
+            for places in groups:
                 kinds = {at: kind for at in places if (kind := moved[at])}
                 yield [evolve(step, kind=kinds.get(at, step.kind)) for at, step in enumerate(self._steps)]
 

@@ -212,6 +212,21 @@ def test_a_file_with_a_final_eventually_survives_a_changed_count(call, text, sys
     assert (found, "near the saved one still fails" in " ".join(out.split())) == (code, not is_fixed), out + errors
 
 
+def test_a_file_with_idle_faults_survives_more_writes_before_its_recovery_check(call):
+    """A run that was saved before it was shrunk has such faults."""
+    header = "scenario: counterexample - recovers - holds does not hold\nformat: 3\ntags: counterexample\n"
+    header += (
+        "generated: raftframe check\nsystem: program.py:system\nrecovered: program.py:holds\nfairness: save=none\n"
+    )
+    idle = "try crash after write 6 at a\ntry repair disk at a\n" * 4
+    Path("program.py").write_text(f"COUNT, IS_FIXED = 3, False{STORE}")
+    Path("a.scenario").write_text(f"{header}\n{idle}try crash after write 1 at a\ntry save a\nrecovers seed 0\n")
+
+    code, out, errors = call("run", "a.scenario")
+
+    assert code == 1 and "near the saved one still fails" in " ".join(out.split()), out + errors
+
+
 def test_a_final_eventually_may_count_the_requests_of_its_file(call):
     Path("program.py").write_text(f"COUNT, IS_FIXED = 9, True{LEASE}".replace('"tick"', '"request"'))
     Path("a.scenario").write_text(
@@ -243,6 +258,17 @@ def variants_of(*names, faults=()):
 
 def test_a_fault_moves_to_another_write_and_never_repeats():
     assert variants_of("fail write", faults=["fail write"]) == [["fail write 2"]]
+
+
+def test_many_faults_crowd_out_no_other_kind_of_variant():
+    crashes = [f"crash after write {write}" for write in range(1, 13)]
+    steps = [SavedStep(EVENT, "a", "a", name) for name in (*crashes[4:9], "tick", "tick")]
+
+    variants = [[step.kind for step in one] for one in CountVariants(steps, crashes, crashes).likeliest(8)]
+
+    assert [*crashes[0:5], "tick", "tick"] in variants
+    assert [crashes[5], *crashes[5:9], "tick", "tick"] in variants
+    assert [*crashes[4:9], "tick", "tick", "tick"] in variants
 
 
 def test_a_lost_message_repeats_only_with_a_retry():
