@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
@@ -12,8 +14,8 @@ from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.facts import probing
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.timers import MOST_TICKS
-from checker.raft.deadlines import DEADLINE_SETTINGS
-from checker.raft.features import ELAPSE
+from checker.raft.deadlines import DEADLINE_SETTINGS, STEP_DOWN, longest_wait
+from checker.raft.features import ELAPSE, EXPIRE_QUORUM
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.view import FOLLOWER, LEADER, PRE_VOTE, view_of
 from checker.runs.run import Found, Run
@@ -22,7 +24,10 @@ if TYPE_CHECKING:
     from checker.raft.adapter.system import RaftAdapter
 
 LEAST_TICKS: Final = 3  # for each election timeout; with fewer, a correct leader's heartbeats may come too late
-_TICKS: WeakKeyDictionary[RaftAdapter, int] = WeakKeyDictionary()
+QUORUM_CHECKS: Final = 2  # until a leader misses its quorum; the first one still counts the earlier responses
+
+type _Probe = Callable[[RaftAdapter, Run], int]
+_RESULTS: WeakKeyDictionary[RaftAdapter, dict[_Probe, int]] = WeakKeyDictionary()
 
 
 def ticks_per_rpc(raft: RaftAdapter) -> int:
@@ -35,30 +40,38 @@ def election_ticks(raft: RaftAdapter) -> int:
 
     It is the longest time that a follower of a first leader waits after a heartbeat until it campaigns.
     """
-    if raft.probes.trial.election_ticks:
-        return raft.probes.trial.election_ticks
+    return raft.probes.trial.election_ticks or _measure(raft, _longest_wait)
+
+
+def _measure(raft: RaftAdapter, probe: _Probe) -> int:
+    """Return the result of *probe* on three servers, or 0 if a step raises."""
     plain = raft.with_arguments(raft.arguments.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3))
-    if plain not in _TICKS:
+    results = _RESULTS.setdefault(plain, {})
+    if probe not in results:
         with probing():
-            _TICKS[plain] = _measure_election_ticks(plain)
-    return _TICKS[plain]
+            results[probe] = _run_probe(plain, probe)
+    return results[probe]
 
 
-def _measure_election_ticks(raft: RaftAdapter) -> int:
+def _run_probe(raft: RaftAdapter, probe: _Probe) -> int:
     network = "tcp" if raft.network == "fifo" else raft.network  # streams refuse the drops that `fifo` allows
     # A saved state of a Python node costs a snapshot for each timer. Programs keep their live nodes for sampled runs.
     run = Run.of(raft, live=isinstance(raft.system, ObjectSystem), network=network)
     with closing(run.nodes), suppress(Found):  # a step has raised, which a checked run will report
-        return _longest_wait(raft, run)
+        return probe(raft, run)
     return 0
 
 
-def _longest_wait(raft: RaftAdapter, run: Run) -> int:
+def _elect_first_server(raft: RaftAdapter, run: Run) -> None:
     scheduler = RunScheduler(run, raft.probes.background_kinds)
     for event in "timeout", "heartbeat":
         scheduler.settle()
         run.fire(0, event)
     scheduler.settle()
+
+
+def _longest_wait(raft: RaftAdapter, run: Run) -> int:
+    _elect_first_server(raft, run)
     scheduler = RunScheduler(run, untimed_work(raft))
 
     def campaigns_after_tick(server: int) -> bool:
@@ -75,6 +88,28 @@ def _longest_wait(raft: RaftAdapter, run: Run) -> int:
     return max(waits, default=0)
 
 
+def _quorum_event(raft: RaftAdapter) -> str | None:
+    """Return the system's own event that times out the quorum check, if it has one."""
+    return next((kind for kind in (EXPIRE_QUORUM, "expire") if kind in raft.stepper.events), None)
+
+
+def _has_separate_quorum_timer(raft: RaftAdapter, run: Run) -> bool:
+    """Check whether a leader that hears nobody steps down at its own event for that, but never at a tick."""
+    _elect_first_server(raft, run)
+    scheduler, event = RunScheduler(run, untimed_work(raft)), _quorum_event(raft)
+
+    def leads_after(kind: str) -> bool:
+        run.fire(0, kind)
+        scheduler.work()
+        scheduler.fail_call(0)
+        return view_of(run.states[0]).role == LEADER
+
+    ticks = math.ceil(longest_wait(STEP_DOWN, {}) * election_ticks(raft))
+    if event is None or not all(leads_after(ELAPSE) for _ in range(ticks)):
+        return False
+    return not all(leads_after(event) for _ in range(QUORUM_CHECKS))
+
+
 def why_untimed(raft: RaftAdapter) -> str | None:
     """Return why the clocks of *raft* cannot advance together, or None."""
     if raft.stepper.clock is None:
@@ -84,6 +119,9 @@ def why_untimed(raft: RaftAdapter) -> str | None:
         return f"the event `{event}` must be possible at a leader, and {MOST_TICKS:,} must make a follower campaign"
     if ticks < LEAST_TICKS:
         return f"the event `{event}` is too long: an election timeout must last {LEAST_TICKS} of them, not {ticks}"
+    # Only `elapse` promises to advance all timers. With any other tick, a correct leader would seem to lead for ever.
+    if event != ELAPSE and (own := _quorum_event(raft)) and _measure(raft, _has_separate_quorum_timer):
+        return f"only `{own}` times out the quorum check, and `{event}` does not: add an event `elapse` for all timers"
     return None
 
 

@@ -10,6 +10,7 @@ from checker import AdapterError, Bounds, Local, RaftAdapter, Unbounded, check
 from checker.model.system import as_steps
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.fault_free import first_leader
+from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Configuration, Options
@@ -89,6 +90,43 @@ def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):
 @pytest.mark.parametrize("name", ["calls", "sessions", "leases"])
 def test_a_sound_raft_passes_the_whole_suite(run, name):
     assert failures_of(run(getattr(rafts, name))) == {}
+
+
+class ChecksQuorumInTicks(rafts.Leases):
+    age = 0
+
+    def tick(self):
+        super().tick()
+        self.age += 1
+        if self.role == "leader" and self.age % small_raft.ELECTION_TICKS == 0:
+            self.expire_quorum()
+
+
+class HasOneExpiry(rafts.Leases):
+    def expire(self):
+        return self.expire_quorum() if self.role == "leader" else self.expire_leader()
+
+
+class ElapsesWithoutQuorumCheck(rafts.Leases):
+    def elapse(self):
+        self.tick()
+
+
+@pytest.mark.parametrize(
+    ("program", "events", "verdict"),
+    [
+        (rafts.Leases, ["expire_leader", "expire_quorum"], "skip"),
+        (HasOneExpiry, ["expire"], "skip"),
+        (ChecksQuorumInTicks, ["expire_leader", "expire_quorum"], "pass"),
+        (rafts.RemembersEverybodyItHasHeard, ["expire_leader", "expire_quorum"], "fail"),
+        (ElapsesWithoutQuorumCheck, ["expire_leader", "expire_quorum", "elapse"], "fail"),
+    ],
+)
+def test_a_tick_is_no_clock_if_the_quorum_check_has_a_separate_timer(result_of, program, events, verdict):
+    raft = rafts.adapt(program, *events, features=["check_quorum"])
+
+    assert result_of(raft, "timing/isolated_leader_steps_down").verdict == verdict
+    assert ("times out the quorum check" in (why_untimed(raft) or "")) == (verdict == "skip")
 
 
 @pytest.mark.parametrize(
