@@ -52,6 +52,13 @@ class ListModel:
         return self.items.pop(0)
 
 
+class BoundedModel(ListModel):
+    def enqueue(self, item):
+        if len(self.items) == 2:
+            raise OverflowError
+        super().enqueue(item)
+
+
 class BoundedQueue(Blocking):
     def can_run(self, request):
         return len(self.items) < 2 if request.name == "enqueue" else bool(self.items)
@@ -64,7 +71,16 @@ class BoundedQueue(Blocking):
 @pytest.mark.parametrize("waits", [True, False])
 @pytest.mark.parametrize("operations", [*permutations(["enqueue {new}", "dequeue"])])
 def test_a_bounded_queue_recovers(operations, waits, without):
-    assert verdict(lambda _: BoundedQueue(waits=waits), Linearizable(ListModel, operations), without=without) == "pass"
+    workload = Linearizable(BoundedModel if waits else ListModel, operations)
+
+    assert verdict(lambda _: BoundedQueue(waits=waits), workload, without=without) == "pass"
+
+
+@pytest.mark.parametrize(("without", "expected"), [([], "fail"), (["answered_calls"], "pass")])
+def test_a_wait_that_the_model_does_not_have_breaks_only_answered_calls(without, expected):
+    workload = Linearizable(ListModel, ["dequeue", "enqueue {new}"])
+
+    assert verdict(lambda _: BoundedQueue(waits=True), workload, without=without) == expected
 
 
 class AnyResult(Workload):

@@ -141,19 +141,20 @@ def test_a_difference_says_so_if_no_run_to_its_step_is_found(monkeypatch):
 
 
 GREETER = """import abc
-from checker import ObjectSystem
+from checker import EventKind, Step
 class Base(abc.ABC):
     open, close = abc.abstractmethod(lambda: 1), abc.abstractmethod(lambda: 2)
 class Stream(Base): ...
 class Greeter:
-    def __init__(self, name, node):
-        self.node, self.known = node, sorted({"x", "y"})
-
-    def greet(self):
+    actors, local_kinds = ("a",), (EventKind("greet", "greet"),)
+    def initial(self, actor):
+        return tuple(sorted({"x", "y"}))
+    def step(self, actor, words, event):
         for word in set("hello world".split()):
-            self.node.send("b", word)
+            words += (word,)
+        return Step(words)
 
-system = ObjectSystem(["a", "b"], Greeter, on_message=lambda *_: None, events={"greet": Greeter.greet})
+system = Greeter()
 """
 
 

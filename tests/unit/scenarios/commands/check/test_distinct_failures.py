@@ -164,7 +164,14 @@ def sampled(seed):
     return "--runs=25", "--workers=1", f"--seed={seed}"
 
 
-@pytest.mark.parametrize("flags", [sampled(0), ("--bound=charge=2", "--bound=refund=1", "--bound=audit=1")])
+# With all faults, few runs have a charge, a refund and an audit without a restart between them.
+FAULT_FREE = (
+    *sampled(0),
+    *(f"--without={name}" for name in ("restarts", "power_failures", "crash_points", "failed_writes")),
+)
+
+
+@pytest.mark.parametrize("flags", [FAULT_FREE, ("--bound=charge=2", "--bound=refund=1", "--bound=audit=1")])
 @pytest.mark.parametrize(
     ("invariant", "new"),
     [

@@ -74,7 +74,7 @@ def stop_while_shrinking(folder, number, *flags, check=CHECK, **variables):
     [
         ((), "reports/is_low.scenario"),
         (("--write", "a.scenario"), "a.scenario"),
-        (("--keep-going",), "reports/is_low_return_counts_a_6.scenario"),
+        (("--keep-going",), "reports/is_low_return_counts_a_6_or_is_mended_in_os_environ.scenario"),
     ],
 )
 def test_a_kill_leaves_a_file_that_fails(flags, file, call, tmp_path):
