@@ -172,8 +172,8 @@ def test_the_files_of_the_built_in_raft_have_the_size_of_the_failure(call, flags
     code, out, errors = call("check", "--runs", "200", "--invariant", "few.py:last_is_empty", *flags, *files)
 
     servers = len(json.loads(Path("found.json").read_text(encoding="utf-8"))["actors"]) - spares
-    assert (code, servers > 3) == (0, True), errors
-    assert f"warning: last_is_empty was violated only with {servers} servers" in out
+    assert (code, servers > 3) == (1, True), errors
+    assert f"this run of last_is_empty has {servers} servers" in out
     assert f"servers: {servers}\n" in Path("found.scenario").read_text(encoding="utf-8")
     for words in (("run", "found.scenario"), ("replay", "found.json")):
         code, out, _errors = call(*words)
