@@ -194,7 +194,8 @@ class Plan:
         """Return the system and the arguments of `check` that define the space and its properties."""
         setup, actors = self.run.setup, self.run.setup.actors
         local = [(kind, actors[name]) for kind, name in sorted(self.local)]
-        local += [(PREEMPT.name, actor) for kind, actor in local if kind == LOOP_TURN]  # `check` gives it a budget
+        if PREEMPT in setup.system.local_kinds:  # `check` gives it a budget
+            local += [(PREEMPT.name, actor) for kind, actor in local if kind == LOOP_TURN]
         system, properties = setup.system, [*self.properties, *self.temporal]
         if self.restarting():  # the conditions of the block know `Down` themselves
             system = WithCrashed(system, is_reliable=setup.network_rules.has_connections)
