@@ -218,6 +218,8 @@ def _replay_trace(
         system, checked = _as_in(trace, subject)
         if options.searches is SearchKind.RECOVERY or _violated(trace) == CONTRACT:
             verdict, reason, again = _repeat_search(trace, options, subject)
+        elif _has_failed_line(trace, checked):
+            verdict, reason, again = _repeat_scenario(trace, options, subject, system, checked)
         else:
             verdict, reason, again = _follow_schedule(trace, options, subject, system, checked)
         info = SystemInfo(subject.name, describe_fault_model(system, subject.network))
@@ -263,6 +265,34 @@ def _repeat_search(trace: Trace, options: CheckOptions, subject: Subject) -> tup
     if options.eventually and report.verdict != "pass":
         return "unknown", f"the search for {name} was stopped by {', '.join(report.limits_hit)}", saved
     return "pass", f"a new search has found no violation of {name}", saved
+
+
+def _has_failed_line(trace: Trace, checked: Sequence[Any]) -> bool:
+    """Check whether *trace* is that of a conformance scenario which has failed at a line, and not by a property."""
+    from checker.model.properties import as_property
+    from checker.model.step_runner import NO_HANDLER_ERROR
+    from checker.model.temporal import split_properties
+    from checker.simulation import RECOVERS
+
+    names = {RECOVERS, NO_HANDLER_ERROR, *(as_property(one).name for one in split_properties(checked)[0])}
+    return "scenario" in trace.about and _violated(trace) not in names
+
+
+def _repeat_scenario(
+    trace: Trace, options: CheckOptions, subject: Subject, system: System, checked: Sequence[Any]
+) -> tuple[str, str, Trace]:
+    """Judge the conformance scenario of *trace*, whose expectations no schedule has."""
+    from checker.model.state_space import StateSpace
+    from checker.model.temporal import split_properties
+    from checker.simulation.variants import SimulationConfig
+    from checker.traces.replay import Properties
+    from scenarios.raft.adapter.conformance import repeat_scenario
+
+    properties = Properties.by_shape(split_properties(checked)[0])
+    space = StateSpace(system=system, network=subject.network)
+    return repeat_scenario(
+        SimulationConfig(space=space, properties=properties, ignored=frozenset(options.ignore)), trace
+    )
 
 
 def _follow_schedule(

@@ -28,6 +28,7 @@ from checker.simulation.findings import with_settings_label
 from checker.simulation.portfolio import ScenarioOutcome, ScenarioStatus, as_sampled
 from checker.simulation.shrink import Finding, Symptom
 from checker.simulation.variants import SimulationConfig, Variation
+from checker.traces.trace import Trace
 from scenarios.dialects import STANDARD_SYSTEM
 from scenarios.language import tree
 from scenarios.language.header import VERSIONS
@@ -99,6 +100,19 @@ def confirm_scenario(config: SimulationConfig, name: str, size: int) -> Countere
         text=_copy_of(name, run),
     )
     return with_settings_label(failure, variation)
+
+
+@keeping_modules()
+def repeat_scenario(config: SimulationConfig, saved: Trace) -> tuple[str, str, Trace]:
+    """Run the scenario that has failed in *saved* again. Return the verdict, its reason and the run to show."""
+    name = saved.about["scenario"]
+    result, _ = _execute(config, name.removeprefix(f"{NAME}/"), len(saved.actors))
+    trace = evolve(result.trace_with_sources or saved, about=saved.about)
+    if (cause := result.cause) is not None:
+        return "fail", f"{cause.check}: {cause.violation.reason}", trace
+    if result.verdict is Verdict.PASS:
+        return "pass", f"{name} passes", trace
+    return "unknown", f"{name} has no result: {result.reason or 'it does not fit this Raft'}", trace
 
 
 def _execute(config: SimulationConfig, name: str, size: int) -> tuple[InstanceResult, AnyRun | None]:

@@ -160,6 +160,17 @@ def test_a_message_that_has_arrived_on_ever_sent_repairs_nothing(call, tmp_path)
     assert code == 1 and "is_unlocked does not hold" in out
 
 
+def test_a_written_search_varies_loop_turns_on_nodes_without_threads(call, tmp_path):
+    case = relay("class", "fifo", "liveness", search="exhaustive")
+    with in_folder(tmp_path / "relay", case.buggy):
+        call("check", *case.flags, "--write=found.scenario")
+
+        code, out, _ = call("run", "found.scenario", "--json")
+
+        assert "loop_turn" in Path("found.scenario").read_text()
+    assert code == 1 and '"check": "stays_intact"' in out, out
+
+
 def test_lint_reads_the_word_at_in_a_choice(call, tmp_path):
     with in_folder(tmp_path / "peers", PEERS):
         Path("own.scenario").write_text(f"{SCENARIO}\nloop_turn a (thread 1 in work is held at program.py:18)\n")
@@ -235,6 +246,22 @@ def test_the_trace_of_a_raft_that_elects_nobody_fails_until_the_fix(call):
     assert call("check", *flags.split(), "--trace=found.json")[0] == 1
 
     assert (call("replay", "found.json")[0], call("replay", "found.json", "--mutant=none")[0]) == (1, 0)
+
+
+@pytest.mark.always
+def test_the_trace_of_a_failed_line_of_the_suite_fails_until_the_fix(call, tmp_path):
+    case = adapted("never steps back", "tcp", 0, is_shrunk=True)
+    with in_folder(tmp_path / "buggy", case.buggy):
+        name, system = "portable/replication/same_index_other_term", case.flags[0]
+        trace = json.loads(call("show", name, system, "--json")[1])
+        about = {"scenario": name, "found by": f"raftframe check {system}"}  # a search would take much longer
+        Path("found.json").write_text(json.dumps(trace | {"about": about}))
+
+        code, out, _ = call("replay", "found.json", "--json")
+    with in_folder(tmp_path / "fixed", case.fixed, like=tmp_path / "buggy"):
+        assert call("replay", "found.json")[0] == 0
+
+    assert code == 1 and json.loads(out)["reason"].startswith("expect: s1 lacks the entry")
 
 
 def test_the_files_of_the_explorer_fail_until_the_fix(call, tmp_path):
