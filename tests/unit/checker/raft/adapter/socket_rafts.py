@@ -1,6 +1,7 @@
 """Right Rafts on threads and blocking sockets. Each failure of a file of the suite on them is a false alarm."""
 
 import json
+import os
 import queue
 import socket
 import threading
@@ -35,6 +36,12 @@ class Threaded(Server):
     def propose(self, command):
         with self.lock:
             super().propose(command)
+
+    def store(self, text):
+        try:
+            super().store(text)
+        except OSError:  # The exception would end only this thread, and the process would go on without it.
+            os._exit(1)
 
     def encode(self, peer, message):
         self.post(peer, json.dumps([self.name, message]).encode() + b"\n")

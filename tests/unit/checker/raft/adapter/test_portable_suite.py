@@ -151,7 +151,8 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     unexercised = {*lost, "persistence/leader_whose_write_fails"} if program is Unhurried else set()
     assert {name for name, result in results.items() if result.unmet_premise} == unexercised
     assert skipped_in(results) - unexercised == files_that_need_more(
-        f"persistence ticks forgetting any_role clock crash_points disk_faults {'reordering' * (network != 'tcp')}"
+        "persistence ticks forgetting any_role clock crash_points disk_faults partial_writes"
+        + " reordering" * (network != "tcp")
     )
 
 

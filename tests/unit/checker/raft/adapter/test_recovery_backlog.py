@@ -76,6 +76,7 @@ def adapt(program):
             program.receive,
             events=events,
             unbounded=["write"],
+            without=["split_votes"],  # all servers have the same election timeout
         )
 
     return RaftAdapter(cluster, server=small_raft.server)

@@ -170,15 +170,18 @@ class RepeatsItselfFreely(Server):
 class LeadsAfterRestart(Server):
     def __init__(self, name, names, send):
         super().__init__(name, names, send)
-        if self.file.with_suffix(".leads").exists():
+        if self.mark().exists():
             self.role, self.match = "leader", dict.fromkeys(self.peers, 0)
             self.next = dict.fromkeys(self.peers, len(self.log) + 1)
 
+    def mark(self):
+        """It names the term, or a crash while the leader steps down would let it lead in its successor's term."""
+        return self.file.with_suffix(f".leads{self.term}")
+
     def save(self):
         super().save()
-        mark = self.file.with_suffix(".leads")
-        if mark.exists() != (self.role == "leader"):
-            mark.touch() if self.role == "leader" else mark.unlink()
+        if self.role == "leader" and not self.mark().exists():
+            self.mark().touch()
             self.store(self.saved)  # This syncs the folder.
 
 

@@ -56,8 +56,8 @@ def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, dem
     assert code == 0, out
 
 
-@pytest.mark.parametrize(("flags", "warns"), [((), True), (("--without=changes",), False)])
-def test_another_demand_only_warns_and_only_if_the_search_has_made_it(call, flags, warns):
+@pytest.mark.parametrize(("flags", "fails"), [((), True), (("--without=changes",), False)])
+def test_another_demand_fails_only_if_the_search_has_made_it(call, flags, fails):
     for name in ("NeverCommitsTheNoOp", "RefusesChanges"):
         Path(f"{name}.py").write_text(RULES.replace("MIXIN", name), encoding="utf-8")
     search = "--state-map=NeverCommitsTheNoOp.py:Rules", "--option=membership=on", "--workers=1"
@@ -65,7 +65,7 @@ def test_another_demand_only_warns_and_only_if_the_search_has_made_it(call, flag
 
     code, out, _errors = call("run", "stuck.scenario", "--state-map=RefusesChanges.py:Rules")
 
-    assert (code, "recovers [waits for change]" in " ".join(out.split())) == (0, warns), out
+    assert (code, "is not committed yet" in " ".join(out.split())) == (int(fails), fails), out
 
 
 ADAPTER = """

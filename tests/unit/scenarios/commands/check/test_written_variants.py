@@ -15,7 +15,7 @@ from examples.small_raft import Server, cluster, server
 
 class Hasty(Server):
     def is_majority(self, count):
-        return count >= 2
+        return count >= 2 or not self.peers
 
 class Forgetful(Server):
     def on_request_vote(self, sender, index, log_term):

@@ -95,7 +95,8 @@ def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
 
     assert done.returncode == 0, done.stdout
     assert ("requires prevote" in done.stdout) == (subject == "raft" and not has_pyproject)
-    assert invoke("check", "--runs", "100" if subject == "raft" else "10")[0] == 0  # a pass needs the whole core
+    runs = "100" if subject in ("raft", "app") else "10"  # the pass of a Raft needs the whole core
+    assert invoke("check", "--runs", runs)[0] == 0
 
 
 def installed_by_the_workflow():
