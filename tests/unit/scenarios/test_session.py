@@ -136,8 +136,9 @@ def test_a_line_in_the_middle_of_a_long_file_reads_few_others_again(
 
 
 def open_any(choose):
-    """Open a scenario of the library, except for those that the built-in Raft skips."""
-    files = [path for path in sorted(LIBRARY.rglob("*.scenario")) if "explore" not in path.read_text()]
+    """Open a scenario of the library, except for those that the built-in Raft skips or a session refuses."""
+    files = sorted(LIBRARY.rglob("*.scenario"))
+    files = [path for path in files if not any(verb in path.read_text() for verb in ("explore", "sweep "))]
     while True:
         try:
             return ScenarioSession.open(choose.choice([path for path in files if "servers:" in path.read_text()]))

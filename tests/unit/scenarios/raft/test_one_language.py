@@ -309,7 +309,7 @@ def test_the_built_in_raft_passes_the_conformance_suite_directly():
 
     outcomes = {outcome_of(run_file(path, system="builtin")) for path in paths}
 
-    lacking = ("answers", "failing_calls", "forwarding", "late_requests")
+    lacking = ("answers", "failing_calls", "forwarding", "late_requests", "partial_writes")
     assert outcomes == {"pass", *(f"skip requires {feature}, which this system lacks" for feature in lacking)}
 
 

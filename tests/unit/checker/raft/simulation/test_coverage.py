@@ -28,9 +28,9 @@ def adapted(**arguments):
 
 
 def search_until(runs, raft, monkeypatch, **arguments):
-    """Search without a number of runs, and let the time end after so many."""
-    take_run, taken = Sampler._take_run, []
-    monkeypatch.setattr(Sampler, "_take_run", lambda *given: taken.append(take_run(*given)))
+    """Search without a number of runs, and let the time end after so many. A skipped scenario is no run."""
+    count, taken = Sampler._count, []
+    monkeypatch.setattr(Sampler, "_count", lambda *given: taken.append(count(*given)))
     return check(raft, strategy=Unbounded(workers=1), clock=lambda: 0.0 if len(taken) < runs else 99.0, **arguments)
 
 

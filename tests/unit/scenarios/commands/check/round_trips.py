@@ -124,7 +124,8 @@ def expect_failures(call, name, *, may_diverge=False):
     assert code == 1 and json.loads(out)["trace"]["violation"]["property"] == name, errors or out[:500]
     for file in ("found.scenario", "draft_found.scenario"):
         code, out, errors = call("replay", file, "--json")
-        own = Path(file).read_text().split(" - ")[1]
+        text = Path(file).read_text()
+        own = name if "\ntags: conformance\n" in text else text.split(" - ")[1]  # a copy keeps the suite's title
         assert code == 1 and own in [failure["check"] for failure in json.loads(out)["failures"]], errors or out[:500]
         assert may_diverge or ("had no effect" not in out and "diverges" not in out), Path(file).read_text()
     for path in Path.cwd().glob("test_found.py"):
