@@ -30,7 +30,7 @@ from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
-from checker.model.environment import is_environment
+from checker.model.environment import elapsed_ms, is_environment
 from checker.model.faults.write_faults import CRASHED_IN_WRITE, LOSES_WRITES, NOT_ON_EXT4, WRITE_FAILED, faulty_write
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.grouping import grouped
@@ -264,20 +264,31 @@ class _Table:
                 routine = (number for number in self.routine_steps() if number not in kept)
                 folds = {steps: fold_text(trace, steps, "") for steps in stretches(routine)}
             kept.update(*folds)
-            quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
-            for steps in stretches(number for number in quiet if number not in kept):
-                folds[steps] = f"{_steps_text(steps)}: connections open, close or wait for room"
-            for (event, _), group in groupby(enumerate(trace.steps, 1), lambda pair: (pair[1].name, pair[0] in kept)):
-                numbers = [number for number, _ in group]
-                if is_environment(event) and numbers[0] not in kept:
-                    # One clock can catch up with the others, so the step does not always concern all nodes.
-                    nodes = "several nodes" if numbers[1:] else trace.steps[numbers[0] - 1].actor
-                    folds[range(numbers[0], numbers[-1] + 1)] = (
-                        f"{_steps_text(numbers)}: {plain_environment(event)} at {nodes}"
-                    )
+            folds |= self.quiet_folds(kept)
             if (end := trace.faults_end or 0) > _UNSHRUNK_STEPS and SCRIPT not in trace.about:
                 for steps in stretches(number for number in range(1, end - _LAST_STEPS + 1) if number not in keys):
                     folds[steps] = f"{_steps_text(steps)}: -v and the HTML trace show them"
+        return folds
+
+    def quiet_folds(self, kept: Collection[int | None]) -> dict[range, str]:
+        """Return the folds of the steps that set an environment or concern a connection, except for those *kept*."""
+        steps = {number: step for number, step in enumerate(self.diagram.trace.steps, 1) if number not in kept}
+        quiet = {moment.number for moment in self.diagram.steps if self.is_about_connection(moment)}
+        folds = {}
+        for stretch in stretches(at for at, step in steps.items() if at in quiet or elapsed_ms(step.name) is not None):
+            if not quiet.isdisjoint(stretch):
+                times = grouped((steps[at].actor, elapsed_ms(steps[at].name) or 0) for at in stretch)
+                passing = f"{ms} ms pass, and " if (ms := max(map(sum, times.values()))) else ""
+                folds[stretch] = f"{_steps_text(stretch)}: {passing}connections open, close or wait for room"
+        shown = steps.keys() - {at for stretch in folds for at in stretch}
+        for event, group in groupby(enumerate(self.diagram.trace.steps, 1), lambda at: at[0] in shown and at[1].name):
+            if event and is_environment(event):
+                numbers = [number for number, _ in group]
+                # One clock can catch up with the others, so the step does not always concern all nodes.
+                nodes = "several nodes" if numbers[1:] else steps[numbers[0]].actor
+                folds[range(numbers[0], numbers[-1] + 1)] = (
+                    f"{_steps_text(numbers)}: {plain_environment(event)} at {nodes}"
+                )
         return folds
 
     def routine_steps(self) -> Iterator[int]:

@@ -102,6 +102,19 @@ def test_connections_are_folded_unless_they_change_a_field():
     ]
 
 
+def test_a_handshake_and_the_time_that_it_takes_share_one_line():
+    sent = [SentMessage(number, "a", "b", "connect", is_connection_event=True) for number in (1, 2)]
+    first, second = (TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2))
+    wait = [TraceStep(StepKind.LOCAL, "elapse 40ms", node) for node in "ab"]
+    steps = TraceStep(StepKind.LOCAL, "ask", "a", sent=tuple(sent)), *wait, first, *wait, second, local("ask"), *wait
+
+    assert render_text(Trace("", ("a", "b"), {}, steps, described=False), brief=True).splitlines()[-3:] == [
+        "  ▸  steps 2 to 7: 80 ms pass, and connections open, close or wait for room",
+        "  8  ask at a",
+        "  ▸  steps 9 to 10: 40 ms pass at several nodes",
+    ]
+
+
 @pytest.mark.parametrize("brief", [False, True])
 def test_a_narrow_table_loses_no_word(brief):
     narrow, wide = (render_text(two_leaders(), width=width, brief=brief) for width in (80, None))
