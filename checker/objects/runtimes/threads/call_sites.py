@@ -18,6 +18,8 @@ _CACHING: Final = frozenset(
         *("sysconfig", "traceback", "uuid", "warnings", "zoneinfo"),
     }
 )
+# All runs share the global variables of these, so they take some locks only once in a real process.
+_ORMS: Final = frozenset({"django", "sqlalchemy"})
 _GO_BETWEENS: Final = frozenset({"threading", "queue", "concurrent", "socket", "selectors"})
 OWN, GO_BETWEEN, SERVICE, LIBRARY = range(4)
 
@@ -27,7 +29,7 @@ class _Sorts(dict[Any, int]):
 
     def __missing__(self, name: Any) -> int:
         package = package_of(name)
-        others = SERVICE if is_service_module(name) else LIBRARY
+        others = SERVICE if is_service_module(name) and package not in _ORMS else LIBRARY
         self[name] = OWN if package in ("checker", "contextlib") else GO_BETWEEN if package in _GO_BETWEENS else others
         return self[name]
 
@@ -97,6 +99,6 @@ def is_preemptible(site: types.FrameType, *, is_direct: bool) -> bool:
         is_below_service &= _SORTS[name] != SERVICE
         if _SORTS[name] == LIBRARY and name != "_pyio":
             package = package_of(name)
-            if package in _CACHING or (is_below_service and (is_direct or package in CARRIERS)):
+            if package in _CACHING or (is_below_service and (is_direct or package in CARRIERS or package in _ORMS)):
                 return False
     return not (is_direct and is_below_service)

@@ -2,12 +2,16 @@
 
 import subprocess
 import sys
+import threading
 
 import pytest
 import redis
+from sqlalchemy import Integer
+from sqlalchemy.orm import DeclarativeBase, mapped_column
 
 from checker import ObjectSystem, Redis, Unbounded, UsageError, check
 from checker.model.support.own_code import ROOT
+from checker.model.system import Local, as_steps
 from checker.workloads import Service, UniqueIds, Workload
 
 from .applications import Stock
@@ -39,6 +43,26 @@ def test_the_caches_of_a_model_are_no_state_of_a_node():
 
     assert "Stock" in places
     assert not [text for text in places if text.startswith("Stock.") and "_sa_class_manager" in text]
+
+
+def test_a_lock_that_an_orm_takes_only_once_is_no_nondeterminism():
+    class Base(DeclarativeBase):
+        pass
+
+    class Seat(Base):  # Its first use configures the mappers, under a global lock.
+        __tablename__ = "seat"
+        id = mapped_column(Integer, primary_key=True)
+
+    def book(_node):
+        with threading.Lock():
+            Seat(id=1)
+
+    system = ObjectSystem(["a"], lambda *_: None, events={"book": book}, interleave="lines")
+    state = system.initial("a")
+
+    first, second = ([step.choice for step in as_steps(system.step("a", state, Local("book")))] for _ in range(2))
+
+    assert first == second and len(first) > 1
 
 
 def test_a_plain_workload_accepts_every_result():
