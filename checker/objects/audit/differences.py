@@ -25,6 +25,7 @@ from checker.objects.memory.restoring import put_set
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.runtimes.programs.sharing import library_changes
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
+from checker.objects.steps.state import RaisedError
 
 MAX_SHOWN: Final = 3
 _compared: Final = partial(contents, opens=is_compared)
@@ -160,7 +161,10 @@ def _result(outcome: Any) -> str:
     """Return in words whether an event succeeded."""
     if isinstance(outcome, tuple):
         return "it succeeds"
-    return "it is impossible" if outcome is None else f"it raises {shorten(show(outcome), MAX_TEXT)}"
+    if outcome is None:
+        return "it is impossible"
+    text = f"{outcome.kind.__name__}({outcome.text!r})" if isinstance(outcome, RaisedError) else show(outcome)
+    return f"it raises {shorten(text, MAX_TEXT)}"
 
 
 def _after(runner: ObjectRunner, first: History, last: History, event: NodeEvent) -> str:

@@ -118,7 +118,7 @@ class RaisedError:
     """An exception that the user's code raised."""
 
     kind: type[Exception] = field(eq=name_of_class)  # a step that defines its class makes a new one each time
-    text: str
+    text: str = field(eq=False)  # It may have an address, and the step fails with any text.
 
 
 Result: TypeAlias = "tuple[NodeState, Reaction] | Exception | None"  # None: the event is impossible

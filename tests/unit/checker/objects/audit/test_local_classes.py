@@ -9,6 +9,7 @@ import itertools
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from checker.model.system import Local
 
 TWICE = Bounds({"add": 2, "restarts": 1})
 
@@ -113,6 +114,21 @@ def test_make_may_define_the_class_of_its_object():
 
     assert check(system, bounds=TWICE).verdict == "pass"
     assert "the class Counter is defined again in each run" in system.advice()[0]
+
+
+def test_an_exception_with_an_address_in_its_text_is_only_a_handler_error():
+    kept = []  # or a new object would get the same address
+
+    def add(_items, _node):
+        kept.append(thing := object())
+        raise ValueError(repr(thing))
+
+    system = box_system(add)
+    state = system.initial("a")
+
+    for _ in range(3):
+        with pytest.raises(ValueError, match="object at 0x"):
+            system.step("a", state, Local("add"))
 
 
 def test_an_exception_of_a_local_class_is_a_handler_error():
