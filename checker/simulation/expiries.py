@@ -34,7 +34,8 @@ class ExpiryGuesses:
 
     def __init__(self, run: Run, delays: DelayBound) -> None:
         self._run, self._delays = run, delays
-        own = self._numbers_of_program() if run.random.random() < OWN_LENGTH_RATE else []
+        is_own = run.random.random() < OWN_LENGTH_RATE
+        own = [*self._read_nodes(_plain_numbers), *numbers_in_code(run)] if is_own else []
         lengths_ms = self._fitting([*own, *(1000 * one for one in own)])
         lengths_ms = lengths_ms or self._fitting([1000 * one for one in ROUND_LENGTHS_S])
         self._length_ms = run.random.choice(lengths_ms or [2 * delays.most_ms])
@@ -47,17 +48,6 @@ class ExpiryGuesses:
         read = state_reader(self._run.rules.system)
         return [one for node in self._run.rules.nodes for one in read(self._run.states[node], question)]
 
-    def _numbers_of_program(self) -> list[float]:
-        """Return the numbers in the nodes, in their code, and in the global variables that it names."""
-        found = self._read_nodes(_plain_numbers)
-        runner: Any = abilities_of(innermost_system(self._run.rules.system)).runner
-        if runner is not None:
-            finder = runner.control.finder
-            found += (one for code in finder.code.initial for one in _constants(code))
-            spaces = (place.first for place in finder.places if place.holder is None)
-            found += (value for space in spaces for name, value in space.items() if name in finder.names)
-        return [one for one in found if type(one) in (int, float)]
-
     def wait_ms(self) -> int:
         """Return the time until a lease may just have ended."""
         stored: list[int] = self._read_nodes(_times_ms) if self._reads_nodes else []
@@ -67,6 +57,18 @@ class ExpiryGuesses:
 
     def _ends_ms(self, begins_ms: list[int]) -> list[int]:
         return [one + self._length_ms for one in begins_ms if one + self._length_ms >= 0]
+
+
+def numbers_in_code(run: Run) -> list[float]:
+    """Return the numbers in the code of the nodes, and in the global variables that it names."""
+    runner: Any = abilities_of(innermost_system(run.rules.system)).runner
+    if runner is None:
+        return []
+    finder = runner.control.finder
+    spaces = (place.first for place in finder.places if place.holder is None)
+    found: list[Any] = [one for code in finder.code.initial for one in _constants(code)]
+    found += (value for space in spaces for name, value in space.items() if name in finder.names)
+    return [one for one in found if type(one) in (int, float)]
 
 
 @lru_cache(maxsize=4096)

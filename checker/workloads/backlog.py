@@ -7,12 +7,13 @@ of a collection, such as the position in a log. A wrong guess only makes the rec
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice, pairwise
 from typing import Any, Final, TypeAlias
 
-from checker.model.abilities import state_reader
+from checker.model.abilities import abilities_of, state_reader
+from checker.model.describing.description import CARRIERS, DATABASE_CLIENTS
 from checker.objects.steps.waiters import numbers_in
 from checker.runs.run import Run
 
@@ -29,10 +30,12 @@ def sizes_in(run: Run) -> Sizes:
     return {(node, *path): number for node, found in numbers for path, number in found}
 
 
-def counters_in(run: Run, *, has_floats: bool) -> Hashable:
+def counters_in(run: Run, *, has_floats: bool) -> tuple[tuple[Any, ...], ...]:
     """Return all numbers with which the nodes might count their ticks. Floats tend to be readings of a clock."""
     read, kinds = state_reader(run.rules.system), (int, float) if has_floats else (int,)
-    return tuple(read(run.states[node], partial(numbers_in, kinds=kinds)) for node in run.rules.nodes)
+    # The client of a real server counts its requests, so its numbers would never repeat.
+    skipped = CARRIERS | DATABASE_CLIENTS if abilities_of(run.rules.system)._real_servers else frozenset[str]()
+    return tuple(read(run.states[node], partial(numbers_in, kinds=kinds, skipped=skipped)) for node in run.rules.nodes)
 
 
 def _numbers(thing: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], int]]:

@@ -26,7 +26,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from functools import partial
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 from random import Random
 from typing import Final
 
@@ -36,9 +36,10 @@ from checker.model.faults.without import left_out
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
+from checker.simulation.expiries import numbers_in_code
 from checker.simulation.guide import Inconclusive
 from checker.workloads.backlog import counters_in, is_shrinking, sizes_in
-from checker.workloads.service import Service
+from checker.workloads.service import RECOVERY_ROUNDS, Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
 MOST_TIMERS: Final = 10
@@ -55,6 +56,7 @@ SHORT_ROUND: Final = 2  # the number of a round with few timers, in which no RPC
 QUICK_JUMPS_MS: Final = (0, *(100 * 3**power for power in range(10)))  # they add up to almost an hour
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
 IDLE_ROUNDS: Final = 20  # between two attempts, while a node may be counting
+MOST_COUNTED: Final = RECOVERY_ROUNDS * IDLE_ROUNDS
 ALWAYS_COMPARED: Final = 8  # of those attempts; later ever fewer, since reading all numbers of a large node is slow
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
@@ -224,12 +226,11 @@ class ServiceWaits:
             yield from self._with_backlog(count)
 
     def counting_rounds(self, until: Condition) -> Iterator[None]:
-        """Yield `recovery_rounds` more times, each after `IDLE_ROUNDS`, unless the numbers in the nodes repeat."""
+        """Yield for further attempts, each after `IDLE_ROUNDS`, until the numbers in the nodes repeat."""
         clock, seen = self.clock, set[Hashable]()
         counters = partial(counters_in, self._run, has_floats=not clock.is_polled)
-        # The client of a real server counts its requests, so its numbers never repeat.
-        is_futile = self._is_hasty or self._service.recovery_time_ms or abilities_of(self._service)._real_servers
-        for number in range(0 if is_futile else self._service.recovery_rounds):
+        is_futile = self._is_hasty or self._service.recovery_time_ms
+        for number in range(0 if is_futile else self._counting_attempts()):
             if is_compared := number < ALWAYS_COMPARED or number.bit_count() == 1:
                 seen.add(counters())
             for _ in range(IDLE_ROUNDS):
@@ -239,6 +240,14 @@ class ServiceWaits:
             yield
             if not is_new:
                 return
+
+    def _counting_attempts(self) -> int:
+        """With a real server, rounds are slow and few. So add only those that a number of the program may ask for."""
+        run, count = self._run, self._service.recovery_rounds
+        if not abilities_of(self._service)._real_servers:
+            return count
+        numbers = chain(numbers_in_code(run), *counters_in(run, has_floats=False))
+        return count + int(max((one for one in numbers if 0 < one <= MOST_COUNTED), default=0)) // IDLE_ROUNDS
 
     def quick_rounds(self) -> Iterator[None]:
         """Do `rounds`, but let the clock jump far from the start. Most services that recover at all do so soon then."""

@@ -6,17 +6,23 @@ import random
 import secrets
 import time
 import uuid
+from contextlib import closing
 
 import pytest
 import redis
 
-from checker import Redis
+from checker import ObjectSystem, Redis
 from checker.errors import CannotCheckError
 from checker.model.system import Local
 from checker.objects.ground.clock import START
 from checker.objects.servers.lockstep import RealServer
+from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
+from checker.workloads import Service
+from checker.workloads.recovery import ServiceRecovery
 
 from .talking import Play, Talk
+from .workers import Worker
 
 CACHE = Redis("SET greeting 'good day'")
 
@@ -175,3 +181,12 @@ def test_a_setup_function_runs_just_before_the_simulated_time_and_repeats():
 
     assert first == second and first[3] == b"2001"
     assert START - 1 <= float(first[0]) < float(first[1]) < float(first[2]) < START
+
+
+@pytest.mark.always
+def test_a_recovery_check_waits_for_a_worker_that_counts_its_polls():
+    system = ObjectSystem(["a"], lambda *_: Worker(600), servers={"db": Redis("ZADD leases 0 7")})
+    run = Run.of(Service(system, recovered=lambda nodes: bool(nodes["db"].query("LLEN", "done"))), network="tcp")
+
+    with closing(run.nodes):
+        assert ServiceRecovery(run.rules.system, run, FaultEnding(False, None, 0)).problem() is None
