@@ -1,4 +1,4 @@
-"""A default search finds classic bugs on PostgreSQL, and passes their fixed twins."""
+"""A default search finds classic bugs on PostgreSQL and Redis, and passes their fixed twins."""
 
 import pytest
 from attrs import evolve
@@ -6,7 +6,7 @@ from attrs import evolve
 from checker import Unbounded, check
 
 from . import applications as apps
-from . import pools
+from . import pools, workers
 
 PAIRS = {
     "lost update": (apps.loses_updates, apps.keeps_updates, [], "linearizable"),
@@ -14,6 +14,7 @@ PAIRS = {
     "double charge": (apps.charges_twice, apps.charges_once, [], "linearizable"),
     "lost outbox message": (apps.loses_messages, apps.keeps_messages, [], "recovers"),
     "skipped outbox message": (apps.skips_messages, apps.relays_messages, [], "recovers"),
+    "expired lease": (workers.job_queue(20, checks_lease=False), workers.job_queue(20), [], "job_runs"),
 }
 
 
