@@ -49,11 +49,12 @@ def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
     assert (math.nextafter(10, math.inf), (b"x\n",)) in endings(system_of(ask_while_time_passes))
 
 
-@pytest.mark.parametrize("fault", ["disconnects", "restarts"])
-def test_a_connection_breaks(fault):
+@pytest.mark.parametrize(("fault", "ends"), [("disconnects", []), ("restarts", [b""])], ids=["disconnects", "restarts"])
+def test_a_connection_breaks(fault, ends):
+    """The kernel closes the sockets of a process that has crashed, so its peer can read the end of the stream."""
     seen = {seen for seen, _ in endings(system_of(ask), **{fault: 1})}
 
-    assert seen == {b"1\n", "ConnectionRefusedError", "ConnectionResetError"}
+    assert seen == {b"1\n", "ConnectionRefusedError", "ConnectionResetError", *ends}
 
 
 def test_make_can_connect_and_send():
