@@ -32,7 +32,7 @@ from attrs import define, evolve, frozen
 
 from checker.model.describing.description import show
 from checker.model.introspection import codes_in, names_used_by
-from checker.model.support.own_code import package_of, top_level
+from checker.model.support.own_code import origin_of, package_of, top_level
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import CARRIERS, LIBRARIES, is_service_module
 from checker.objects.ground.loans import LOCK, RLOCK
@@ -301,7 +301,8 @@ class PlaceFinder:
                 self._visited.setdefault(identity(method), method)
                 self._function(method, way)
         self._push_variables(self._namespace(namespace_of(kind), kind, own), everything=True)
-        self.has_finalizers |= "__del__" in vars(kind)
+        # A finalizer of the standard library, such as that of `GzipFile`, counts only once a node keeps such an object.
+        self.has_finalizers |= "__del__" in vars(kind) and origin_of(module) != "standard"
         for other in (*kind.__bases__, type(kind)):
             self._push(other, way)
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import gzip
 from typing import Any
 
 import pytest
 
-from checker import Bounds, Full, check
+from checker import Bounds, Full, ObjectSystem, check
 from tests.unit.checker.objects.scribbler import random_system
 
 BOUNDS = Bounds({"go": 3, "tell": 1, "restarts": 1})
@@ -27,3 +28,23 @@ def test_both_ways_back_to_a_state_give_the_same_space(seed: int) -> None:
 
     assert put_back[0] == "pass", put_back[-1]
     assert put_back == space_of(seed, always_replays=True)
+
+
+class Packer:
+    """Compresses data, and keeps no file."""
+
+    def pack(self) -> None:
+        with gzip.GzipFile("data.gz", "wb") as file:
+            file.write(b"x")
+
+
+class TidyPacker(Packer):
+    def __del__(self) -> None:
+        self.is_closed = True
+
+
+@pytest.mark.parametrize(("kind", "replays"), [(Packer, False), (TidyPacker, True)])
+def test_a_finalizer_in_the_code_causes_replays_unless_it_is_of_the_standard_library(kind: type, replays: bool) -> None:
+    system = ObjectSystem(["a"], lambda _name, _node: kind(), events={"pack": Packer.pack}, control=["gzip"])
+
+    assert system.runner.always_replays == replays
