@@ -211,8 +211,11 @@ def test_the_project_and_the_flag_set_a_deadline(tmp_path, monkeypatch, command,
 
     result = CliRunner().invoke(raftframe, [*command, *flags])
 
-    assert result.exit_code == code, result.output
-    assert text in re.sub(r"\s+", " ", result.output)
+    output = re.sub(r"\s+", " ", result.output)
+    is_unknown = command[0] == "check" and code == 0  # Eight runs do not finish the core, which a pass needs.
+    assert result.exit_code == (3 if is_unknown else code), result.output
+    assert ("scenarios of the core have run" in output) == is_unknown
+    assert text in output
 
 
 @pytest.mark.parametrize(
