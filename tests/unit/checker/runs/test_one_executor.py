@@ -73,7 +73,8 @@ def test_a_command_takes_no_step_outside_a_run(command, steps, tmp_path, monkeyp
 
     result = CliRunner().invoke(raftframe, command.split(), catch_exceptions=False)
 
-    assert result.exit_code == 0, result.output
+    is_unknown = "--system one_executor.py:raft" in command  # Three runs do not finish the core, which a pass needs.
+    assert result.exit_code == (3 if is_unknown else 0), result.output
     assert list(steps) == ["allowed"]
 
 
