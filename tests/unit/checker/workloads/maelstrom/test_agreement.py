@@ -164,8 +164,11 @@ def run_process(*words):
     return subprocess.run([*command, "--workers", "1", *words], capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize(("padding", "flags", "code"), [(0, [], 0), (10**6, [], 1), (10**6, ["--control", "ids"], 0)])
-def test_each_node_has_its_own_state_of_an_installed_library(padding, flags, code, monkeypatch):
+@pytest.mark.parametrize(
+    ("padding", "flags", "restarts"), [(0, [], False), (10**6, [], True), (10**6, ["--control", "ids"], False)]
+)
+def test_each_node_has_its_own_state_of_an_installed_library(padding, flags, restarts, monkeypatch):
+    """Nodes share a large library until the search sees it change, and begins again."""
     package = Path("site-packages/ids").absolute()
     package.mkdir(parents=True)
     (package / "__init__.py").write_text(f"from ids.state import this\n#{' ' * padding}\n")
@@ -178,9 +181,7 @@ def test_each_node_has_its_own_state_of_an_installed_library(padding, flags, cod
 
     done = run_process("-w", "echo", "--bin", "node.py", "--runs", "2", "--time-limit", "1", *flags)
 
-    assert (done.returncode, "--control ids" in " ".join(done.stdout.split())) == (code, bool(code)), (
-        done.stdout + done.stderr
-    )
+    assert (done.returncode, "withdrawn" in done.stderr) == (0, restarts), done.stdout + done.stderr
 
 
 def test_lost_messages_and_those_of_the_setup_count_for_each_operation():
