@@ -51,6 +51,8 @@ def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
     assert causes == [BUGS[variant.bug].check, "pass"]
 
 
+# A retry replaces the pending reply, and the store leaves its connection to the finalizer, which warns in Python too.
+@pytest.mark.filterwarnings("ignore:unclosed <StreamWriter:ResourceWarning")
 def test_a_search_and_its_saved_scenario_fail_with_the_bug_and_pass_without(variant, call):
     def search(system, *flags):
         size = [f"--bound={bound}" for bound in variant.bounds()] or [f"--runs={RUNS[system]}", *RANDOM]
