@@ -110,7 +110,9 @@ class ServiceClock(VirtualClock):
             return self._fails_calls if kind == FAIL_CALL else kind not in self._service.deadline_kinds
 
         for node, kind in due_ticks(self._service, self._random, is_due):
-            yield self._fire(node, kind)
+            # A socket's own timeout comes on time. An early one is a fault, whose handler may repair an earlier one.
+            if kind != FAIL_CALL or not any(timeout.is_of_socket for timeout in self.timers.of(node)):
+                yield self._fire(node, kind)
 
     def take_round(self, number: int, until: Condition) -> None:
         """Take the round with this *number* in its wait, from 0, or stop when *until* holds.

@@ -4,12 +4,15 @@ import datetime
 import hashlib
 import random
 import secrets
+import threading
 import time
 import uuid
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from checker import ObjectSystem, Redis
 from checker.errors import CannotCheckError
@@ -185,8 +188,25 @@ def test_a_setup_function_runs_just_before_the_simulated_time_and_repeats():
 
 @pytest.mark.always
 def test_a_recovery_check_waits_for_a_worker_that_counts_its_polls():
-    system = ObjectSystem(["a"], lambda *_: Worker(600), servers={"db": Redis("ZADD leases 0 7")})
-    run = Run.of(Service(system, recovered=lambda nodes: bool(nodes["db"].query("LLEN", "done"))), network="tcp")
+    assert finishes_a_job(lambda *_: Worker(600), "ZADD leases 0 7")
 
+
+def finishes_a_job(make, setup=""):
+    system = ObjectSystem(["a"], make, servers={"db": Redis(setup)})
+    service = Service(system, recovered=lambda nodes: bool(nodes["db"].query("LLEN", "done")))
+    run = Run.of(service, network="tcp")
     with closing(run.nodes):
-        assert ServiceRecovery(run.rules.system, run, FaultEnding(False, None, 0)).problem() is None
+        return ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem() is None
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(("block_s", "times_out"), [(20, False), (40, True)])
+def test_a_blocking_read_times_out_in_a_recovery_check_only_when_it_is_due(block_s, times_out):
+    def wait_for_timeout():
+        client = redis.Redis(socket_timeout=30, retry=Retry(NoBackoff(), 0))
+        with suppress(redis.TimeoutError):
+            while True:
+                client.blpop("ready", block_s)
+        client.rpush("done", 1)
+
+    assert finishes_a_job(lambda *_: threading.Thread(target=wait_for_timeout, daemon=True).start()) == times_out
