@@ -19,6 +19,8 @@ from checker.runs.run import Run
 
 DEPTH, MOST_FIELDS = 4, 64
 _COLLECTIONS: Final = (list, tuple, set, frozenset, deque, Mapping, bytearray)
+# These count the requests to a real server, and its connections, so their numbers would never repeat.
+_COUNTING_PACKAGES: Final = CARRIERS | DATABASE_CLIENTS | {"checker"}
 _SIZE: Final = "len()"
 Sizes: TypeAlias = Mapping[tuple[object, ...], int]  # by the node, and the path in it
 
@@ -33,8 +35,7 @@ def sizes_in(run: Run) -> Sizes:
 def counters_in(run: Run, *, has_floats: bool) -> tuple[tuple[Any, ...], ...]:
     """Return all numbers with which the nodes might count their ticks. Floats tend to be readings of a clock."""
     read, kinds = state_reader(run.rules.system), (int, float) if has_floats else (int,)
-    # The client of a real server counts its requests, so its numbers would never repeat.
-    skipped = CARRIERS | DATABASE_CLIENTS if abilities_of(run.rules.system)._real_servers else frozenset[str]()
+    skipped = _COUNTING_PACKAGES if abilities_of(run.rules.system)._real_servers else ()
     return tuple(read(run.states[node], partial(numbers_in, kinds=kinds, skipped=skipped)) for node in run.rules.nodes)
 
 

@@ -116,12 +116,14 @@ class SqlCall(NamedTuple):
 
 
 def executions(messages: Iterable[PostgresMessage], statements: dict[str, SqlStatement]) -> Iterator[SqlCall]:
-    """Yield the statements that the *messages* of a client run, and add those that they prepare to *statements*."""
+    """Yield the statements that the *messages* of a client run, and keep the prepared ones in *statements*."""
     for message in messages:
         if message.kind == b"Q":
             yield SqlCall(SqlStatement(plain_sql(message.texts[0])))
         elif message.kind == b"P":
             statements[message.texts[0]] = SqlStatement(plain_sql(message.texts[1]), parameter_types(message))
+        elif message.kind == b"C" and message.body.startswith(b"S"):
+            statements.pop(message.texts[0][1:], None)
         elif message.kind == b"B":
             statement = statements.get(message.texts[1]) or SqlStatement(f"EXECUTE {message.texts[1]}")
             formats, rest = _numbers("h", message.body.split(b"\0", 2)[2])

@@ -130,6 +130,20 @@ def test_a_timeout_cancels_the_statement(program):
         assert "error 57014 canceling statement due to user request" in play.texts
 
 
+async def prepare_many(_results):
+    connection = await asyncpg.connect(URL, statement_cache_size=1)
+    for number in range(8):
+        await connection.fetchval(f"SELECT {number}")
+    await connection.close()
+
+
+def test_a_connection_forgets_the_statements_that_its_client_has_closed():
+    with Play(prepare_many, DB) as play:
+        play.finish()
+
+        assert 0 < max(len(one.label.notes) for one in play.messages if one.label) <= 3
+
+
 def copy_and_listen(results):
     with psycopg.connect(URL, autocommit=True) as connection:
         with connection.cursor().copy("COPY orders FROM STDIN") as copy:
