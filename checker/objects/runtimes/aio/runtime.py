@@ -33,7 +33,7 @@ class AsyncioRuntime:
         if not made.done():
             raise UsageError(
                 f"make({node.name!r}, node) waits for a later event: start long-running work with "
-                "asyncio.create_task(...), and return the object"
+                "asyncio.create_task(...), connect to a server only at its first use, and return the object"
             )
         return made.result()
 

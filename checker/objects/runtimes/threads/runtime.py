@@ -149,7 +149,7 @@ class ThreadRuntime:
             raise_for_deadlock(scheduler)
             raise UsageError(
                 f"make({scheduler.node.name!r}, node) waits for a later event: start long-running work in a thread, "
-                "and return the object"
+                "connect to a server only at its first use, and return the object"
             )
         return maker.result
 
