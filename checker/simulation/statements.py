@@ -24,6 +24,8 @@ from checker.simulation.guide import Guide
 from checker.simulation.strategy import BACKLOG, RandomStrategy
 
 RATES: Final = ((0.4, 0.0), (0.2, 0.0), (0.0, 0.2), (0.1, 0.1))  # of a pause and of a fault at one point, for a run
+# A transaction has done nothing at its beginning. Its end is the last point, which equal rates would seldom reach.
+EDGE_WEIGHTS: Final = {"begin": 0, "": 1, "end": 2}
 TIMER_RATE: Final = 0.5  # timers fire after a request, so that background work is interrupted too
 RIVAL_COUNTS, TIMER_COUNTS = (1, 1, 1, 2), (0, 0, 1, 2)  # of requests and rounds of timers during a pause
 NESTING_RATE: Final = 0.3  # those can be interrupted too
@@ -149,9 +151,10 @@ class StatementStrategy(RandomStrategy):
             packet = run.pop_sent()
             is_point = packet in run.flight and _is_point(packet)
             is_point = is_point and (self._note_point(packet) or not self._spares_repeats) and may_interrupt
-            if is_point and self.chance(self._fault_rate):
+            weight = _weight_of(packet) if is_point else 0
+            if weight and self.chance(weight * self._fault_rate):
                 self._fail(packet)
-            elif is_point and packet.target in self._servers and self.chance(self._pause_rate):
+            elif weight and packet.target in self._servers and self.chance(weight * self._pause_rate):
                 self._pause(packet)
                 continue
             self._deliver(packet)
@@ -223,3 +226,8 @@ class StatementStrategy(RandomStrategy):
 def _is_point(packet: Packet) -> bool:
     label = getattr(packet.message, "label", None) if hasattr(packet.message, "IS_SEGMENT") else None
     return type(packet.message) is PendingCommit or (label is not None and not label.is_routine)
+
+
+def _weight_of(packet: Packet) -> int:
+    """Return the factor for the rates at a point."""
+    return EDGE_WEIGHTS["end" if type(packet.message) is PendingCommit else packet.message.label.edge]
