@@ -12,6 +12,7 @@ from attrs import evolve
 from checker import Deliver, Disconnected, Local
 from checker.model.faults.table import MEDIA_FAULTS, Draw, budgets_drawn
 from checker.model.live import SteppedNodes
+from checker.model.preemption import PREEMPTION
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.memory.paths import contents
 from checker.objects.world.network.packets import Segment
@@ -84,7 +85,9 @@ def compare(system, *, length=20, rounds=1):
                 actor, event = runs[number].next_event()
                 (answer,) = drawn.take([(number, actor, event, runs[number].numbers)])
                 choice = getattr(answer, "choice", "")
-                others = [nodes.take([(number, actor, event, choice)])[0] for nodes in (repeated, stepped)]
+                # With the usual random numbers, `start` can be impossible although it has extra outcomes with others.
+                with PREEMPTION.only_if(answer is not None or event != Local("start")):
+                    others = [nodes.take([(number, actor, event, choice)])[0] for nodes in (repeated, stepped)]
                 if event == Local("power_failure") and isinstance(others[1], Exception):
                     del runs[number]  # `System.step` raises if any outcome does
                     continue

@@ -220,6 +220,17 @@ def test_a_shortcut_takes_the_steps_of_its_slow_twin(make, owner, name, twin, mo
     assert fast == live_outcomes(make())
 
 
+class Drawing:
+    def __init__(self):
+        self.number = random.randint(1, 2)
+
+
+def test_a_start_varies_the_draws_of_make():
+    system = ObjectSystem(["a", "b"], lambda _name, _node: Drawing(), events={"look": lambda _: None})
+
+    assert "random draw 1 gives 1" in compare(system, length=4, rounds=4)
+
+
 def example(place):
     module, _, name = place.partition(":")
     system = getattr(import_module(f"examples.{module}"), name)
