@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import inspect
 
+import pytest
+
 from .idioms import in_objects, on_disk, outside_objects, unique_values
 
 IDIOMS = {
@@ -16,6 +18,8 @@ QUICK = (
     *("weak_set", "pool_submit", "module_that_a_step_imports", "stale_cache", "context_variable"),
     "write_that_is_not_flushed",
 )
+# One idiom leaves a temporary file to its finalizer, which warns in a real process too.
+ALLOWS_CLEANUP = pytest.mark.filterwarnings("ignore:Implicitly cleaning up:ResourceWarning")
 
 
 class Subject:

@@ -15,7 +15,7 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.determinism.second_process import SWITCH
 
-from .idiom_subjects import IDIOMS, QUICK, Subject
+from .idiom_subjects import ALLOWS_CLEANUP, IDIOMS, QUICK, Subject
 from .idioms import in_objects
 
 needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="each real run needs a process of its own")
@@ -103,6 +103,7 @@ def test_an_idiom_does_what_it_does_in_real_processes(name, tmp_path, monkeypatc
     compare(IDIOMS[name], tmp_path, monkeypatch)
 
 
+@ALLOWS_CLEANUP
 @pytest.mark.parametrize("name", IDIOMS)
 def test_each_idiom_does_so_and_a_fresh_process_agrees(name, tmp_path, monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)

@@ -22,7 +22,7 @@ from tests.unit.checker.objects.busy import Busy
 from tests.unit.checker.objects.runtimes.aio.accounts import WAITS, Account
 from tests.unit.checker.objects.scribbler import random_system
 
-from .idiom_subjects import IDIOMS, QUICK, Subject
+from .idiom_subjects import ALLOWS_CLEANUP, IDIOMS, QUICK, Subject
 from .live_comparison import Run, compare, outcome
 
 
@@ -75,6 +75,7 @@ def test_an_idiom_counts_the_same_among_frozen_objects(name, tmp_path, monkeypat
     assert not list(tmp_path.iterdir())
 
 
+@ALLOWS_CLEANUP
 @pytest.mark.parametrize("name", IDIOMS)
 def test_each_idiom_counts_the_same(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
