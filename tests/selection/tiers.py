@@ -37,7 +37,7 @@ NEEDS_TOOLCHAINS, SERVERS = "tests/rafts", "tests/unit/checker/objects/servers"
 NEVER_QUICK = (  # They need Chromium, Ray, or PostgreSQL and Redis.
     "tests/browser",
     "tests/unit/checker/engine/distributed/test_ray.py",
-    *(f"{SERVERS}/test_{name}.py" for name in ("clients", "keeper", "postgres", "redis", "searches")),
+    *(f"{SERVERS}/test_{name}.py" for name in ("clients", "keeper", "postgres", "redis", "scenarios", "searches")),
 )
 NEVER_IN_CI = (
     # A small change of a page should not need new pictures at once.
