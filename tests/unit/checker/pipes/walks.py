@@ -50,6 +50,8 @@ def _draw(system, flight, random):
     if flight and random.random() < 0.85:
         place = random.randrange(min(len(flight), 3))
         return flight[place] if random.random() < 0.05 else flight.pop(place)
-    kind = random.choice(system.local_kinds)
+    # The budget comes first, or the dozens of events for disk faults would crowd out those of the program.
+    budget = random.choice([*dict.fromkeys(kind.budget for kind in system.local_kinds)])
+    kind = random.choice([kind for kind in system.local_kinds if kind.budget == budget])
     event = Local(kind.name, random.randrange(len(system.actors)) if kind.numbered else 0)
     return random.choice(system.actors), event, event
