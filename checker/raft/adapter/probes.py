@@ -13,6 +13,7 @@ from checker.model.faults.write_faults import SHORTEN_WRITES
 from checker.model.lanes import shared_nodes
 from checker.model.late_threads import restarts_for_threads
 from checker.model.live import SteppedNodes
+from checker.model.state_space import initial_state
 from checker.model.system import kinds_by_name
 from checker.objects.system import ObjectSystem
 from checker.pipes.system import PipeSystem
@@ -83,6 +84,8 @@ class Probes:
             reader = variant.new_reader(system, conventions.message, lambda: self._original._has_spellings)
         if isinstance(system, ObjectSystem):
             system.runner.question = reader.read_object
+        elif isinstance(system, PipeSystem):
+            initial_state(system, system.actors[0])  # A failure must be a usage error that names the node.
         readers = {"ticks_left": arguments.ticks_left, "has_timer_work": conventions.has_timer_work}
         ticks_left, has_work = (read or printed_field(name, system) for name, read in readers.items())
         return StatedRaft(

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from checker import PipeSystem, RaftAdapter
+from checker import PipeSystem, RaftAdapter, UsageError, check
 from checker.model.system import EVENT_IGNORED, Local
 from checker.raft.adapter.timers import TIMEOUTS_OF_SILENCE
 
@@ -62,3 +62,14 @@ def test_a_server_that_counts_its_timeouts_in_details_stands(timeouts):
     (step,) = live_servers(timeouts, is_partial=False).take([(0, "s2", Local("timeout"), "")])
 
     assert step.state.role == "candidate"
+
+
+@pytest.mark.parametrize("readers", [{}, {"ticks_left": len, "has_timer_work": bool}], ids=["printed", "given"])
+def test_a_server_that_fails_to_start_is_named_in_a_usage_error(readers):
+    """A search leaves out a size of the cluster only after such an error."""
+    program = PROGRAM.replace('event = request["event"]', 'return {"error": "no folder"}')
+    command = [sys.executable, "-c", program, "unused", "False"]
+    raft = RaftAdapter(lambda names: PipeSystem(command, nodes=names), events={"restart": None}, **readers)
+
+    with pytest.raises(UsageError, match=r"initial\('s1'\) raised ProgramError: no folder"):
+        check(raft)
