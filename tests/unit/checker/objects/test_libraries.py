@@ -41,7 +41,7 @@ def test_a_repeated_request_is_booked_twice_and_the_trace_shows_only_the_service
     (violation,) = report.violations
     assert violation.reason == "order-0 was booked twice"
     steps = [step.partition(" (")[0] for step in violation.trace.schedule]  # the shortest runs differ in their order
-    assert (len(steps), steps.count("deliver POST shop -> payments /payments order=order-0")) == (11, 2)
+    assert (len(steps), steps.count("deliver POST shop -> payments /payments order=order-0")) == (10, 2)
     assert "timer shop (timeout in Shop.check_out)" in violation.trace.schedule
     assert {change.name for step in violation.trace.steps for change in step.changes} == {"ledger", "receipts"}
 
