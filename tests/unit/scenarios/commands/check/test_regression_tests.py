@@ -81,7 +81,9 @@ def test_a_trace_without_a_system_is_refused(call: Call) -> None:
     """Those of scenarios have none."""
     Path("x.scenario").write_text("scenario: one\nservers: 3\n\nelect s1\n", encoding="utf-8")
     call("show", "x.scenario", "--format", "json", "-o", "x.json")
+    Path("bare.json").write_text(json.dumps(json.loads(Path("x.json").read_text()) | {"about": {}}))
 
-    code, _, errors = call("replay", "x.json")
+    (code, _, errors), (bare_code, _, bare_errors) = call("replay", "x.json"), call("replay", "bare.json")
 
-    assert code == 2 and "write it with `raftframe check --trace`" in errors
+    assert code == 2 and "to run it, replay the scenario" in errors
+    assert bare_code == 2 and "write it with `raftframe check --trace`" in bare_errors
