@@ -48,6 +48,7 @@ def install(requirements: Sequence[str]) -> Path:
     folder.parent.mkdir(parents=True, exist_ok=True)
     pins = dict.fromkeys(("PIP_CONSTRAINT", "PIP_BUILD_CONSTRAINT"), GLUE.with_name("build_tools.txt").as_uri())
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps"]
+    pip.append("--ignore-requires-python")  # Some pinned releases rule out each Python that is newer than they are.
     with tempfile.TemporaryDirectory(dir=folder.parent) as temporary:
         draft = Path(temporary, folder.name)
         subprocess.run([*pip, "--no-compile", "--target", draft, *requirements], env=os.environ | pins, check=True)

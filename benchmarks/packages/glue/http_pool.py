@@ -2,11 +2,20 @@
 
 import asyncio
 from contextlib import suppress
-
-import httpcore
+from unittest.mock import patch
 
 from checker import ObjectSystem
 from checker.workloads import Service
+
+
+def set_if_possible(thing, name, value, set_attribute=setattr):
+    with suppress(AttributeError):
+        set_attribute(thing, name, value)
+
+
+# These releases set `__module__` on each name that they export. A `Union` of Python 3.14 does not allow that.
+with patch("builtins.setattr", set_if_possible):
+    import httpcore
 
 ALLOWED = (httpcore.TimeoutException, httpcore.NetworkError, httpcore.ProtocolError, asyncio.CancelledError)
 
