@@ -122,8 +122,10 @@ class DelayBound:
         if (duration_ms := elapsed_ms(kind)) is not None:
             last_kind, last_node, count = self._last_elapse
             return 0 if (last_kind, count) == (kind, len(self._run.moves)) and last_node < node else duration_ms
+        if (node, kind) in self._ticks_ms:  # `note_step` asks when a live node has left its state already
+            return max(0, self._ticks_ms[node, kind] - self.now_ms)
         timer = self._timer(node, kind)
-        return max(0, timer.left_ms if timer else self._ticks_ms.get((node, kind), 0) - self.now_ms)
+        return max(0, timer.left_ms) if timer else 0
 
     def overdue(self, end_ms: int) -> list[Due]:
         """Return all that would exceed the bound by the time *end_ms*, the oldest first. Some may be impossible."""

@@ -294,3 +294,15 @@ def test_the_flag_replaces_the_argument_and_is_saved(tmp_path, monkeypatch) -> N
 def test_a_wrong_flag_is_explained(system, seconds, error) -> None:
     with pytest.raises(UsageError, match=error):
         check_with_flag(system, seconds)
+
+
+def test_a_tick_with_a_period_reads_no_earlier_state_of_a_live_node():
+    def tick(ticks):
+        ticks.append(asyncio.get_running_loop().call_later(5, list))
+
+    system = ObjectSystem(["a"], lambda *_: [], events={"tick": tick})
+    run = Run.of(Service(system, recovered=bool, tick_period_s=0.1, max_delay_s=1))
+
+    with closing(run.nodes):
+        assert [run.fire(0, "tick") for _ in range(2)] == [True, True]
+        assert run.delays.now_ms == 200
