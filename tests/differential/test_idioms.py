@@ -14,6 +14,7 @@ import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.determinism.second_process import SWITCH
+from checker.model.system import as_steps
 
 from .idiom_subjects import ALLOWS_CLEANUP, IDIOMS, QUICK, Subject
 from .idioms import in_objects
@@ -62,7 +63,7 @@ def real_runs(idiom, budget, folder):
 def seen_after(system, actor, schedule):
     state = system.initial(actor)
     for event in schedule:
-        state = system.step(actor, state, Local(event)).state
+        state = as_steps(system.step(actor, state, Local(event)))[0].state  # A loop over a set has further outcomes.
     return state.seen
 
 
