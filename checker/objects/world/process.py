@@ -54,7 +54,9 @@ class NodeProcess:
     def __init__(self, argv: list[str], path: list[str], env: Mapping[str, str], streams: tuple[Any, ...]) -> None:
         environ: Any = os.environ
         data = environ._data | {environ.encodekey(name): environ.encodevalue(text) for name, text in env.items()}
-        data.pop(environ.encodekey("PYTEST_CURRENT_TEST"), None)  # two tests of one system must see the same states
+        # Two tests of one system must see the same states, and so must a search and a scenario.
+        for name in ("PYTEST_CURRENT_TEST", "PYTHONBREAKPOINT"):
+            data.pop(environ.encodekey(name), None)
         self.streams = streams  # by descriptor
         self.hash_seed = env.get("PYTHONHASHSEED", "")  # not the inherited one, on which no result may depend
         self.modules: dict[str, Any] = {}

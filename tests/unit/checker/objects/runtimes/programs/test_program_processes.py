@@ -282,5 +282,6 @@ def test_two_tests_of_pytest_can_share_the_system_of_a_program(tmp_path, monkeyp
         first = system.step("a", system.initial("a"), Deliver("a", 1))
 
     monkeypatch.setenv("PYTEST_CURRENT_TEST", "another test")
+    monkeypatch.setenv("PYTHONBREAKPOINT", "0")  # as during a search
 
     assert system.step("a", system.initial("a"), Deliver("a", 1)) == first
