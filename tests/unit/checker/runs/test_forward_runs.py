@@ -524,6 +524,7 @@ class NeverCommits(Server):
         pass
 
 
+@pytest.mark.usefixtures("no_core")  # A scenario of the core would fail it.
 def test_a_raft_that_confirms_no_command_does_not_pass(monkeypatch):
     monkeypatch.setattr("checker.simulation.ledger.TimeShare.EXHAUSTIVE", 0)
     monkeypatch.setattr("checker.simulation.guide.Guide.least_runs", 3)

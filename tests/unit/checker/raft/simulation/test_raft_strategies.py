@@ -129,16 +129,16 @@ def test_no_strategy_changes_a_fixed_size_or_setting():
 def test_all_strategies_honour_the_bounds_and_the_number_of_runs():
     raft, bounds = adapted(small_raft.Server, servers=4), Bounds({"crashes": 0, "restarts": 0, "commands": 1})
 
-    report = check(raft, properties=raft.properties, bounds=bounds, strategy=Unbounded(runs=60))
+    report = check(raft, properties=raft.properties, bounds=bounds, strategy=Unbounded(runs=150))
 
     strategies = report.sampling.strategies
     assert (report.verdict, report.sampling.sizes) == ("pass", (4,))
     assert {*strategies} == {CORE, SCENARIOS, VARIED, TERMS, PLAIN, PLANS, AIMED, TIMED, FAILOVERS}
-    assert sum(counts["runs"] for counts in strategies.values()) == 60
+    assert sum(counts["runs"] for counts in strategies.values()) == 150
     assert sum(counts["events"] for counts in strategies.values()) == report.sampling.events
     assert not report.events.get("crash")
     assert not report.events.get("restart")
-    assert 0 < report.events["command"] <= 60
+    assert 0 < report.events["command"] <= 150
 
 
 def test_the_cuts_of_a_plan_are_moves_and_recovery_heals_them():
