@@ -212,8 +212,8 @@ class AdaptedRaft(RaftDialect):
 
     def begin(self, run: Any) -> None:
         """A broken Raft may never recover, and on threads or asyncio each step takes longer than the last."""
-        cluster, is_portable = run.cluster, is_conformance(run.instance.id, self.header)
-        if is_portable:
+        cluster, is_of_suite = run.cluster, is_conformance(run.instance.id, self.header)
+        if is_of_suite:
             cluster.gives_up_after_violation = not run.runs_to_end
             cluster.is_asyncio_in_suite = "loop_turn" in self.kinds and not self.system.has_threads
             # Each pause replays its server, which would be most of a search's time. Its random runs have pauses.
@@ -222,8 +222,8 @@ class AdaptedRaft(RaftDialect):
             cluster.spare_replays()
             cluster.control.unanswered = UnansweredRequests()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
-        cluster.control.watch_connects(ends_them=is_portable)
-        if is_portable:
+        cluster.control.watch_connects(ends_them=is_of_suite)
+        if is_of_suite:
             cluster.depose_founder()
             for name in cluster.names if "partial_writes" in self.needs else ():
                 cluster.local(name, SHORTEN_WRITES.name)
