@@ -31,7 +31,7 @@ from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import elapsed_ms, is_environment
-from checker.model.faults.write_faults import CRASHED_IN_WRITE, LOSES_WRITES, NOT_ON_EXT4, WRITE_FAILED, faulty_write
+from checker.model.faults.write_faults import NOT_ON_EXT4
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.grouping import grouped
 from checker.stored.traces import is_generated_title
@@ -52,6 +52,7 @@ from checker.traces.quotes import (
     unrelated_rules,
 )
 from checker.traces.signature import FIGURE_2
+from checker.traces.sqlite_commits import revived_commits
 from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
@@ -530,22 +531,8 @@ def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_
     yield from styled(
         f"note: SQLite's sync fails in step {number}, but after a restart it reads that commit from its WAL, although "
         f"it is not on the disk. Run `PRAGMA wal_checkpoint` at the start, before you acknowledge anything"
-        for number in _revived_commits(trace)
+        for number in revived_commits(trace)
     )
-
-
-def _revived_commits(trace: Trace) -> list[int]:
-    """Return the step in which the sync of a WAL fails, if its node restarts and later loses that file's writes."""
-    failed: dict[str | None, tuple[int, bool]] = {}  # by node: the step, and whether it has restarted since
-    for number, step in enumerate(trace.steps if trace.violations else (), 1):
-        first, has_restarted = failed.get(step.actor, (0, False))
-        if has_restarted and re.search(rf"{LOSES_WRITES}\S+-wal\b", step.name):
-            return [first]
-        if re.fullmatch(r"sync of .+-wal", faulty_write(mark for mark in step.marks if mark == WRITE_FAILED)):
-            failed[step.actor] = number, CRASHED_IN_WRITE in step.marks
-        elif first and step.kind is StepKind.RESTART:
-            failed[step.actor] = first, True
-    return []
 
 
 def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterator[_Line]:

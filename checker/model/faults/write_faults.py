@@ -66,12 +66,13 @@ class FaultMark(str):
     """One of the FAULT_MARKS, and equal to it. `write` names the write at which the fault came, as in `sync of log`."""
 
     write = ""
+    is_wal_sync = False  # of SQLite's write-ahead log
 
     @classmethod
-    def at(cls, mark: str, write: str) -> FaultMark:
+    def at(cls, mark: str, write: str, *, is_wal_sync: bool = False) -> FaultMark:
         """Return *mark* for a fault at *write*."""
         made = cls(mark)
-        made.write = write
+        made.write, made.is_wal_sync = write, is_wal_sync
         return made
 
 

@@ -93,7 +93,7 @@ def write_fails(kind: str, path: str, fault: str = FAIL) -> bool:
         node.gaps.add(SECOND_FAILURE_GAP)
     if armed is None or armed[0] != fault or not _is_due(node):
         return False
-    node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))
+    node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path), is_wal_sync=kind == "sync" and path.endswith("-wal")))
     node.memory.has_failed_write = True
     disk.excuse_unsynced_folders()
     return True

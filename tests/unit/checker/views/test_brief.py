@@ -318,8 +318,9 @@ def test_a_failed_connect_is_not_folded(marks, is_folded):
     [("db-wal", "restart", True), ("db-wal", "local", False), ("log", "restart", False)],
 )
 def test_a_commit_that_sqlite_revives_after_a_failed_sync_gets_its_remedy(file, between, has_note):
+    mark = FaultMark.at(WRITE_FAILED, f"sync of {file}", is_wal_sync=file == "db-wal")
     steps = (
-        TraceStep(StepKind.LOCAL, "save", "a", marks=(FaultMark.at(WRITE_FAILED, f"sync of {file}"),)),
+        TraceStep(StepKind.LOCAL, "save", "a", marks=(mark,)),
         TraceStep(StepKind(between), between, "a"),
         TraceStep(StepKind.CRASH, f"crash (loses writes to {file})", "a"),
     )

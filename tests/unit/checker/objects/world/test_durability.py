@@ -8,13 +8,16 @@ import os
 import sqlite3
 import struct
 import threading
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
+from checker.model.faults.write_faults import FaultMark
 from checker.model.forward import FORWARD
+from checker.model.system import as_steps
 
 
 def write(name, *, flush=True, sync=True):
@@ -360,3 +363,20 @@ def test_an_exception_survives_the_death_of_an_open_cursor():
     step = system.step("a", system.initial("a"), Local("read"))
 
     assert system.read(step.state, lambda reader: reader.caught) == ("row",)
+
+
+@pytest.mark.parametrize("settings", [WAL, ""])
+def test_only_a_failed_sync_of_the_write_ahead_log_is_marked_as_such(settings):
+    def save(cursor):
+        with suppress(sqlite3.OperationalError):
+            cursor.executescript(INSERT)
+
+    def make(_name, _node):
+        return sqlite3.connect("log.db").executescript(f"{settings} CREATE TABLE IF NOT EXISTS log (n)")
+
+    system, marks = ObjectSystem(["a"], make, events={"save": save}), []
+    for kind in ("fail write", "fail write 2", "fail write 3"):
+        armed = system.step("a", system.initial("a"), Local(kind)).state
+        marks += [mark for step in as_steps(system.step("a", armed, Local("save"))) for mark in step.marks]
+
+    assert {mark.is_wal_sync for mark in marks if isinstance(mark, FaultMark)} == {settings == WAL}
