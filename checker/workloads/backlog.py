@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from itertools import islice, pairwise
+from itertools import chain, islice, pairwise
 from typing import Any, Final, TypeAlias
 
 from checker.model.abilities import abilities_of, state_reader
@@ -23,6 +23,7 @@ _COLLECTIONS: Final = (list, tuple, set, frozenset, deque, Mapping, bytearray)
 _COUNTING_PACKAGES: Final = CARRIERS | DATABASE_CLIENTS | {"checker"}
 _SIZE: Final = "len()"
 Sizes: TypeAlias = Mapping[tuple[object, ...], int]  # by the node, and the path in it
+Counters: TypeAlias = tuple[tuple[Any, ...], ...]  # by the node
 
 
 def sizes_in(run: Run) -> Sizes:
@@ -32,11 +33,28 @@ def sizes_in(run: Run) -> Sizes:
     return {(node, *path): number for node, found in numbers for path, number in found}
 
 
-def counters_in(run: Run, *, has_floats: bool) -> tuple[tuple[Any, ...], ...]:
+def counters_in(run: Run, *, has_floats: bool) -> Counters:
     """Return all numbers with which the nodes might count their ticks. Floats tend to be readings of a clock."""
     read, kinds = state_reader(run.rules.system), (int, float) if has_floats else (int,)
     skipped = _COUNTING_PACKAGES if abilities_of(run.rules.system)._real_servers else ()
     return tuple(read(run.states[node], partial(numbers_in, kinds=kinds, skipped=skipped)) for node in run.rules.nodes)
+
+
+def only_wander(samples: Sequence[Counters]) -> bool:
+    """Check whether the *samples* differ only in floats that go up and down, as a sleep with random jitter does.
+
+    A float that counts has wrapped around twice by then, and its whole period has changed no other number.
+    """
+
+    def wanders(values: Sequence[Any]) -> bool:
+        rises = [earlier < later for earlier, later in pairwise(values) if earlier != later]
+        return all(type(value) is float for value in values) and min(rises.count(True), rises.count(False)) >= 2
+
+    if len({tuple(map(len, sample)) for sample in samples}) > 1:
+        return False
+    series = zip(*map(chain.from_iterable, samples), strict=True)
+    changing = [values for values in series if len(set(values)) > 1]
+    return bool(changing) and all(map(wanders, changing))
 
 
 def _numbers(thing: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], int]]:

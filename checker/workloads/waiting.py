@@ -18,13 +18,13 @@ A jump adds no random draws, although a day has so many that rare ones come, suc
 after the jumps begin with extreme numbers.
 
 A jump adds no ticks, so it cannot end a timeout that the code counts. Before a wait fails, it therefore goes on with
-many rounds between two attempts, until the numbers in the nodes repeat.
+many rounds between two attempts, until the numbers in the nodes repeat, or only wander.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain, islice, takewhile
 from random import Random
@@ -38,7 +38,7 @@ from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.expiries import numbers_in_code
 from checker.simulation.guide import Inconclusive
-from checker.workloads.backlog import counters_in, is_shrinking, sizes_in
+from checker.workloads.backlog import Counters, counters_in, is_shrinking, only_wander, sizes_in
 from checker.workloads.service import RECOVERY_ROUNDS, Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
@@ -229,7 +229,7 @@ class ServiceWaits:
 
     def counting_rounds(self, until: Condition) -> Iterator[None]:
         """Yield for further attempts, each after `IDLE_ROUNDS`, until the numbers in the nodes repeat."""
-        clock, seen = self.clock, set[Hashable]()
+        clock, seen, samples = self.clock, set[Counters](), list[Counters]()
         counters = partial(counters_in, self._run, has_floats=not clock.is_polled)
         is_futile = self._is_hasty or self._service.recovery_time_ms
         for number in range(0 if is_futile else self._counting_attempts()):
@@ -238,9 +238,12 @@ class ServiceWaits:
             for _ in range(IDLE_ROUNDS):
                 if not until():
                     clock.take_round(SHORT_ROUND, until)
-            is_new = not is_compared or counters() not in seen
+            if is_compared:
+                samples.append(counters())
+            is_over = is_compared and (samples[-1] in seen or only_wander(samples))
+            seen.add(samples[-1])  # An attempt may change a number that the rounds set back.
             yield
-            if not is_new:
+            if is_over:
                 return
 
     def _counting_attempts(self) -> int:

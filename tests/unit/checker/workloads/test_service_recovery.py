@@ -507,6 +507,51 @@ class CountingInList:
         request.ok(request.id) if self.waits["any", "key"][0] >= self.limit else request.fail()
 
 
+class CountingWithJitter(Counting):
+    def tick(self):
+        super().tick()
+        self.delay_s = random.uniform(0.9, 1.1)
+
+
+class CountingPeriods(Counting):
+    """Counts a float up to 31 ticks again and again, and those periods in *step*s."""
+
+    elapsed_s = 0.0
+
+    def tick(self):
+        self.elapsed_s += 0.5
+        if self.elapsed_s > 15:
+            self.elapsed_s, self.count = 0.0, self.count + 31 * self.step
+
+
+class BusyAfterCalls(Counting):
+    def tick(self):
+        super().tick()
+        self.open_connections = 0
+
+    def start(self, request):
+        super().start(request)
+        self.open_connections = 1
+
+
+@pytest.mark.parametrize("step", [1, 1.0])
+@pytest.mark.parametrize("make", [CountingWithJitter, CountingPeriods, BusyAfterCalls])
+def test_other_changing_numbers_do_not_hide_a_long_counted_timeout(make, step):
+    service = service_of(lambda *_: make(600, step), UniqueIds(), events=["tick"], recovery_rounds=40)
+
+    assert recover(service)[0] is None
+
+
+@pytest.mark.parametrize("make", [CountingWithJitter, CountingPeriods, BusyAfterCalls])
+def test_a_wait_ends_early_if_numbers_change_but_count_nothing(make):
+    service = service_of(lambda *_: make(10**9, 0), UniqueIds(), events=["tick"], recovery_rounds=40)
+
+    demand, moves = recover(service)[:2]
+
+    assert demand == "generate"
+    assert sum(move[2] == "tick" for move in moves) < 400
+
+
 @pytest.mark.parametrize(
     ("make", "events"),
     [
