@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -183,11 +184,11 @@ def test_a_seeded_bug_of_the_store_is_found(bug, test, text, monkeypatch):
     assert text in " ".join(go_test(STORE, test, code=1).split())
 
 
-@pytest.mark.parametrize(("version", "module"), [("v1.7.", STORE), ("v1.8.", STORE.with_name("hashicorp_raft"))])
+@pytest.mark.parametrize(("version", "module"), [("v1.7.", ROOT / "tests/rafts/hashicorp_service"), ("v1.8.", STORE)])
 def test_the_store_runs_on_each_version_of_the_library(version, module, tmp_path, monkeypatch):
     folder = shutil.copytree(STORE, tmp_path / "store", ignore=shutil.ignore_patterns("reports"))
     for name in ("go.mod", "go.sum"):
-        (folder / name).write_text((module / name).read_text().replace("../../sdk", str(ROOT / "sdk")))
+        (folder / name).write_text(re.sub(r"(\.\./)+sdk", str(ROOT / "sdk"), (module / name).read_text()))
     assert version in run(folder, "go", "list", "-m", "github.com/hashicorp/raft")
 
     correct = go_test(folder, "TestScenarios" if module == STORE else "Test", code=0)  # test_sources.py has the rest
