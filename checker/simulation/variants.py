@@ -57,6 +57,10 @@ class VariationChoices(NamedTuple):
         settings = tuple((name, self.settings[name][at]) for name, at in places.items() if at)
         return Variation(None if size in self.sizes[:1] else size, settings)
 
+    def other_values(self) -> dict[str, Sequence[Any]]:
+        """Return the values of each setting besides its default. Leave out ranges such as the seeds."""
+        return {name: values[1:] for name, values in self.settings.items() if 1 < len(values) <= MOST_LISTED_VALUES}
+
     def places(self, variation: Variation) -> list[tuple[str, int]]:
         """Return the place of each value of *variation*. Leave out ranges such as the seeds, whose tally would grow."""
         chosen = dict(variation.settings)

@@ -9,6 +9,8 @@ A slow Raft gets only a few dozen runs, so the order matters:
    the runs have the crashes and leader changes of a pass, of which scenarios have few. The aimed faults get as much
    until each situation has had each fault. The `LATE` strategies get less at first.
 
+The suite runs with the default settings. So the varied scenarios begin with the core, and change every setting.
+
 A scenario runs with its premises and expectations. Where it cannot, a run follows its plan: on the built-in Raft, in a
 cluster of another fixed size, and in a search that restricts the timers or has a goal.
 """
@@ -97,6 +99,8 @@ class RaftPortfolio(RunPortfolio):
         rest = {plan.name: plan for plan in plans if not self._lack(plan)}  # the cases of a file share its name
         self._rest = _rotated([plan for plan in rest.values() if all(plan.name != one.name for one in core)], seed)
         self._waiting = {CORE: self.core[::-1], SCENARIOS: self._rest[::-1]}
+        has_settings = isinstance(config.space.system, RaftAdapter) and self.choices.other_values().keys() - {OUTSIDERS}
+        self._unvaried_core = [*filter(self._can_run, self.core[::-1])] if has_settings else []
         # Random runs share their round trips to a program, and a scenario has one for each step.
         has_pipe = abilities_of(innermost_system(config.space.system))._runs_other_programs
         self._scenario_cost = STEPPED_FACTOR if has_pipe else 1
@@ -176,7 +180,8 @@ class RaftPortfolio(RunPortfolio):
         if strategy in self._waiting:
             return self._scenario(strategy, self._waiting[strategy].pop())
         if strategy == VARIED:
-            return self._varied_scenario(random)
+            is_core = self._unvaried_core and not self._wants_plan
+            return self._varied_core(self._unvaried_core.pop(), random) if is_core else self._varied_scenario(random)
         if strategy == AIMED:
             return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers
@@ -264,6 +269,12 @@ class RaftPortfolio(RunPortfolio):
             return Recipe(strategy, Variation(), subject=_subject(plan), run_scenario=run)
         variation = self._variation(self._size_for(plan), self._needed_settings(plan))
         return Recipe(strategy, variation, partial(PlanRunner, plan=plan, is_randomized=False), _subject(plan))
+
+    def _varied_core(self, plan: RunPlan, random: Random) -> Recipe:
+        """Follow *plan* exactly, and leave no setting at its default unless the plan needs that."""
+        changed = {name: random.choice(values) for name, values in self.choices.other_values().items()}
+        variation = self._variation(self._size_for(plan), changed | self._needed_settings(plan))
+        return Recipe(VARIED, variation, partial(PlanRunner, plan=plan, is_randomized=False), _subject(plan))
 
     def _varied_scenario(self, random: Random) -> Recipe:
         """Follow the next plan with sampled settings, and mostly with perturbations."""

@@ -81,6 +81,18 @@ def test_the_scenarios_come_next_and_then_the_strategies_take_turns():
     assert turns == pytest.approx(dict.fromkeys((VARIED, TERMS, PLAIN, PLANS, TIMED, FAILOVERS), 100), abs=3)
 
 
+def test_the_core_runs_again_with_every_setting_changed():
+    settings = {"batch": [64, 1, 2], "lease": [False, True]}
+    chooser = portfolio(
+        RaftAdapter(lambda names, **_: small_raft.cluster(names), server=small_raft.server, settings=settings)
+    )
+
+    varied = [recipe for recipe in take(chooser, 1500) if recipe.strategy == VARIED][: len(chooser.core)]
+
+    assert [recipe.subject for recipe in varied] == [f"portable/{plan.name}" for plan in chooser.core]
+    assert {recipe.variation.settings for recipe in varied} == {(("batch", size), ("lease", True)) for size in (1, 2)}
+
+
 def test_a_raft_gets_the_scenarios_of_its_features():
     small, full = ({plan.name for plan in portfolio(raft).plans} for raft in (small_raft.raft, builtin.raft))
 
