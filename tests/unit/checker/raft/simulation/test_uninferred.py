@@ -168,7 +168,7 @@ def test_a_bug_is_saved_as_a_scenario_that_passes_after_the_fix(call, check, mon
 
 
 def test_the_search_goes_on_after_a_slow_inference(check, monkeypatch):
-    write(("main(*sys", "for _ in range(1_000_000): pass\nmain(*sys"))
+    write(("main(*sys", "for _ in range(50_000): pass\nmain(*sys"))
     monkeypatch.setattr(fallback, "LEAST_CPU_S", 1e-9)
     monkeypatch.setattr(fallback, "time_limit_s", lambda *_, **__: 0)
     monkeypatch.setattr(fallback, "TimeShare", SimpleNamespace(INFERENCE=1e-15))
