@@ -11,6 +11,7 @@ from attrs import Factory, evolve, frozen
 
 from checker.errors import UsageError
 from checker.model.abilities import abilities_of
+from checker.model.caveats import Caveat, untried
 from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes
 from checker.model.preemption import JOB_THREADS, PREEMPTIONS
@@ -231,7 +232,7 @@ class Variants:
         self._config, self._may_be_live = config, may_be_live
         self.given = Variant(config, Variation(), may_be_live=may_be_live)
         self._open: dict[Variation, Variant] = {}  # the last used one last
-        self._lacking_sizes: set[int | None] = set()
+        self._lacking_sizes: dict[int | None, str] = {}  # each with the first line of its error
 
     def __getitem__(self, variation: Variation) -> Variant:
         """Return the variant. If the system cannot be made in its size, return that of the size that was given."""
@@ -241,16 +242,24 @@ class Variants:
             return self.given
         try:
             variant = self._open.pop(variation, None) or self._make(variation)
-        except UsageError:
+        except UsageError as error:
             if variation.servers is None:
                 raise
             self[variation._replace(servers=None)]  # raises if the settings are the cause
-            self._lacking_sizes.add(variation.servers)
+            self._lacking_sizes[variation.servers] = str(error).partition("\n")[0]
             return self[variation]
         for unused in [one for one in self._open.values() if not one.users][:-MOST_UNUSED]:
             self._open.pop(unused.variation).close()
         self._open[variation] = variant
         return variant
+
+    def size_warnings(self) -> list[Caveat]:
+        """Return a warning if the system could not be made in some size. That may be a bug, or a test's own limit."""
+        if not (sizes := sorted(filter(None, self._lacking_sizes))):
+            return []
+        own = self._config.choices().sizes[0]
+        text = f"no run had {' or '.join(map(str, sizes))} servers, because the system does not start with {sizes[0]}"
+        return [untried(f"{text}: {self._lacking_sizes[sizes[0]]}; if it needs {own}, pass --servers {own}")]
 
     def _make(self, variation: Variation) -> Variant:
         return Variant(self._config, variation, may_be_live=self._may_be_live, sample=self.given.sample)

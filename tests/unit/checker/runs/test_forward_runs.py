@@ -1,6 +1,7 @@
 """Sampled runs on live nodes: what they draw, what they notice, and what a pass needs."""
 
 import itertools
+import re
 import sys
 import time
 from contextlib import nullcontext, suppress
@@ -64,8 +65,9 @@ def test_a_bug_that_needs_an_even_number_of_servers_is_found():
     assert len(found.space.system.actors) in (2, 4)
 
 
+@pytest.mark.usefixtures("no_core")
 def test_a_number_of_servers_that_was_named_stays():
-    report = search(adapted(HalfIsEnough, servers=3), runs=8)
+    report = search(adapted(HalfIsEnough, servers=3), runs=12)
 
     assert (passes_so_far(report), report.sampling.sizes) == (True, (3,))
 
@@ -84,10 +86,12 @@ class OneOfThree(Server):
 @pytest.mark.parametrize(
     "cluster", [three_only, lambda names: small_raft.cluster(names, OneOfThree)], ids=["system", "server"]
 )
+@pytest.mark.usefixtures("no_core")
 def test_a_system_that_cannot_be_made_in_other_sizes_keeps_its_own(cluster):
-    report = search(RaftAdapter(cluster, server=server), runs=8)
+    report = search(RaftAdapter(cluster, server=server), runs=12)
 
     assert (passes_so_far(report), report.sampling.sizes) == (True, (3,))
+    assert re.search(r"does not start with \d: .*AssertionError.*--servers 3", report.not_explored)
 
 
 @pytest.mark.usefixtures("no_core")
