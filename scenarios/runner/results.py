@@ -309,8 +309,8 @@ class FileResult:
 
     @property
     def exit_code(self) -> int:
-        """The exit code: 0 pass, 1 fail, 2 errors in the file, 3 unknown or only skips."""
-        if self.errors:
+        """The exit code: 0 pass, 1 fail, 2 errors in the file or a refusal, 3 unknown or only skips."""
+        if self.errors or any(one.is_refusal for each in self.instances if not each.ok for one in each.failures):
             return 2
         verdicts = {instance.verdict for instance in self.instances}
         return 1 if Verdict.FAIL in verdicts else 3 if Verdict.UNKNOWN in verdicts or verdicts == {Verdict.SKIP} else 0

@@ -159,3 +159,14 @@ def test_a_shown_log_has_its_indexes_and_members() -> None:
     result = run(steps, header="servers: 3\nrequires: snapshots, membership\n")
 
     assert result.shown == ("s1 log 2:1 c1 credit 6; 3:1 members [s1 s2 s3 s4]",)
+
+
+def test_a_refusal_has_the_exit_code_of_a_usage_error(tmp_path):
+    (tmp_path / "forking.py").write_text(
+        "import os\nfrom checker import ObjectSystem\n"
+        "system = ObjectSystem(['a'], lambda name, node: [], events={'go': lambda _: os.fork()})\n"
+    )
+    file = tmp_path / "a.scenario"
+    file.write_text("scenario: a\nformat: 3\nsystem: forking.py:system\n\ngo at a\n")
+
+    assert run_file(file).exit_code == 2
