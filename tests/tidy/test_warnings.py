@@ -24,6 +24,7 @@ LISTED = Counter(
 )
 
 
+@pytest.mark.always  # or a new warning would land without a class
 def test_each_warning_has_one_class():
     """To add a warning, first see whether it should be a failure, an `unknown` or a usage error."""
     found = Counter(places())
