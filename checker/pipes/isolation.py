@@ -26,7 +26,7 @@ TESTED_SCENARIOS: Final = (1, 2, 3, 4, 16, 64, 256, 1024)  # of a suite; a new J
 _FIELD: Final = re.compile(r'"\w+":(?:true|false|null|"[A-Za-z_ ]{1,20}")?')
 
 
-class _Kind(NamedTuple):
+class _StepShape(NamedTuple):
     """The fields of a step's event and of its messages and outputs. It has their flags and words, but no numbers."""
 
     event: frozenset[str]
@@ -42,7 +42,7 @@ class StepSamples:
     """The first step of each kind since the last test."""
 
     def __init__(self) -> None:
-        self._events: dict[_Kind, list[str]] = {}  # each list begins with the start of the node
+        self._events: dict[_StepShape, list[str]] = {}  # each list begins with the start of the node
         self._steps = self._scenarios = 0
 
     def is_due(self) -> bool:
@@ -53,7 +53,7 @@ class StepSamples:
     def add(self, history: Iterable[str], event: str, step: Step, *, has_changed: bool) -> None:
         """Add the *step* on *event*, with which *history* ends, unless its kind is known."""
         effects = [{"effect": one} for one in (*(send.message for send in step.sends), *step.outputs)]
-        kind = _Kind(_fields(event), _fields(encode_quickly(effects)), has_changed and not effects)
+        kind = _StepShape(_fields(event), _fields(encode_quickly(effects)), has_changed and not effects)
         if kind not in self._events:
             start, *later = history
             if later:  # each sample has a start anyway, and their settings would make many kinds
