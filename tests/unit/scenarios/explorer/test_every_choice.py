@@ -19,7 +19,7 @@ from scenarios.saved_reports import write_report
 from tests.unit.scenarios.commands.calling import Call
 from tests.unit.scenarios.commands.check.round_trips import run_test
 
-from .test_explorer import execute, search
+from .asking import execute, search
 
 ROOT = Path(__file__).parents[4]
 TEMPLATES = ROOT / "scenarios" / "templates"

@@ -22,6 +22,8 @@ from scenarios.explorer.server import TOKEN_HEADER, ExplorerServer
 from scenarios.explorer.tree import RunTree
 from scenarios.session import ScenarioSession
 
+from .asking import execute, search
+
 LOCK = Path(__file__).parents[4] / "examples" / "lock_server.py"
 
 
@@ -34,22 +36,6 @@ def explore_lock(folder: Path, system: str = "trusting_lock_server", invariant: 
     """Return an explorer of the lock server."""
     session = ScenarioSession.of_system(f"{LOCK}:{system}", invariants=[invariant or f"{LOCK}:mutual_exclusion"])
     return Explorer(RunTree.of(ScenarioPosition(session, "lock")), folder)
-
-
-def execute(explorer: Explorer, *lines: str, node: int = 0) -> dict[str, Any]:
-    """Execute *lines* after *node*. Return the answer to the last one."""
-    for line in lines:
-        answer = explorer.answer({"ask": "execute", "node": node, "line": line})
-        node = answer["selected"]
-    return answer
-
-
-def search(explorer: Explorer, **request: Any) -> dict[str, Any]:
-    """Search, and return the answer at the end."""
-    answer = explorer.answer({"ask": "search", "node": 0, **request})
-    while "result" not in answer:
-        answer = explorer.answer({"ask": "progress"})
-    return answer
 
 
 def test_each_server_shows_what_can_happen_to_it(tmp_path: Path) -> None:
