@@ -22,6 +22,7 @@ DISCOVERY = {
     "importlib.resources",
 }  # a package that imports one of these finds its modules by itself
 PLUGIN = "raftframe_entry"
+IN_STORED_FILES = {"checker.maelstrom"}  # A saved test in the samples of 01fab0af imports it.
 
 
 def _exporting() -> list[str]:
@@ -73,7 +74,7 @@ def test_no_module_is_dead() -> None:
         shown(path)
         for module, path in modules().items()
         if path.name != "__init__.py"
-        and module not in imported | entry_points()
+        and module not in imported | entry_points() | IN_STORED_FILES
         and module.rpartition(".")[0] not in discovering
         and not _named_somewhere(module)
     ]
