@@ -94,12 +94,12 @@ def main() -> None:
     reports: dict[Path, list[TimedReport | None]] = {checkout: [] for checkout in checkouts}
     for checkout in checkouts:
         time_report(checkout, *bugs[0], [*flags, "--runs=1"])  # The first command compiles raftframe's modules.
-    print(f"{machine()}\n\n{'bug':48}{''.join(f'{checkout.name:30}' for checkout in checkouts)}".rstrip())
+    print(f"{machine()}\n\n{'bug':56}{''.join(f'{checkout.name:30}' for checkout in checkouts)}".rstrip())
     for name, bug in bugs[:: given.every]:
         for checkout, column in reports.items():
             column.append(time_report(checkout, name, bug, flags))
         cells = "".join(f"{column[-1] or 'missed'!s:30}" for column in reports.values())
-        print(f"{label(name, bug):48}{cells}".rstrip(), flush=True)
+        print(f"{label(name, bug):56}{cells}".rstrip(), flush=True)
     print(f"\n{summary(reports)}")
     sys.exit(any(report and not report.has_file for report in reports[ROOT]))
 
