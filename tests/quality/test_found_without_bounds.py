@@ -10,7 +10,7 @@ from checker import Unbounded, check
 from checker.raft.mutants import MUTANTS
 
 RUNS = 6_000  # about two minutes; the two hardest bugs show in about one run of 2,000
-MISSED = {  # docs/project/performance.md names them
+MISSED = {  # docs/project/performance.md counts them
     "changes_without_barrier",
     "believes_a_former_member",
     "leads_before_it_is_stored",
