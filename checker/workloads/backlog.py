@@ -40,13 +40,13 @@ def counters_in(run: Run, *, has_floats: bool) -> Counters:
     return tuple(read(run.states[node], partial(numbers_in, kinds=kinds, skipped=skipped)) for node in run.rules.nodes)
 
 
-def only_wander(samples: Sequence[Counters]) -> bool:
+def differ_only_in_jitter(samples: Sequence[Counters]) -> bool:
     """Check whether the *samples* differ only in floats that go up and down, as a sleep with random jitter does.
 
     A float that counts has wrapped around twice by then, and its whole period has changed no other number.
     """
 
-    def wanders(values: Sequence[Any]) -> bool:
+    def is_jitter(values: Sequence[Any]) -> bool:
         rises = [earlier < later for earlier, later in pairwise(values) if earlier != later]
         return all(type(value) is float for value in values) and min(rises.count(True), rises.count(False)) >= 2
 
@@ -54,7 +54,7 @@ def only_wander(samples: Sequence[Counters]) -> bool:
         return False
     series = zip(*map(chain.from_iterable, samples), strict=True)
     changing = [values for values in series if len(set(values)) > 1]
-    return bool(changing) and all(map(wanders, changing))
+    return bool(changing) and all(map(is_jitter, changing))
 
 
 def _numbers(thing: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], int]]:

@@ -18,7 +18,7 @@ A jump adds no random draws, although a day has so many that rare ones come, suc
 after the jumps begin with extreme numbers.
 
 A jump adds no ticks, so it cannot end a timeout that the code counts. Before a wait fails, it therefore goes on with
-many rounds between two attempts, until the numbers in the nodes repeat, or only wander.
+many rounds between two attempts, until the numbers in the nodes repeat, apart from random jitter.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.expiries import numbers_in_code
 from checker.simulation.guide import Inconclusive
-from checker.workloads.backlog import Counters, counters_in, is_shrinking, only_wander, sizes_in
+from checker.workloads.backlog import Counters, counters_in, differ_only_in_jitter, is_shrinking, sizes_in
 from checker.workloads.service import RECOVERY_ROUNDS, Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
@@ -240,7 +240,7 @@ class ServiceWaits:
                     clock.take_round(SHORT_ROUND, until)
             if is_compared:
                 samples.append(counters())
-            is_over = is_compared and (samples[-1] in seen or only_wander(samples))
+            is_over = is_compared and (samples[-1] in seen or differ_only_in_jitter(samples))
             seen.add(samples[-1])  # An attempt may change a number that the rounds set back.
             yield
             if is_over:

@@ -100,7 +100,7 @@ class RaftPortfolio(RunPortfolio):
         self._rest = _rotated([plan for plan in rest.values() if all(plan.name != one.name for one in core)], seed)
         self._waiting = {CORE: self.core[::-1], SCENARIOS: self._rest[::-1]}
         has_settings = isinstance(config.space.system, RaftAdapter) and self.choices.other_values().keys() - {OUTSIDERS}
-        self._unvaried_core = [*filter(self._can_run, self.core[::-1])] if has_settings else []
+        self._core_to_vary = [*filter(self._can_run, self.core[::-1])] if has_settings else []
         # Random runs share their round trips to a program, and a scenario has one for each step.
         has_pipe = abilities_of(innermost_system(config.space.system))._runs_other_programs
         self._scenario_cost = STEPPED_FACTOR if has_pipe else 1
@@ -180,8 +180,8 @@ class RaftPortfolio(RunPortfolio):
         if strategy in self._waiting:
             return self._scenario(strategy, self._waiting[strategy].pop())
         if strategy == VARIED:
-            is_core = self._unvaried_core and not self._wants_plan
-            return self._varied_core(self._unvaried_core.pop(), random) if is_core else self._varied_scenario(random)
+            is_core = self._core_to_vary and not self._wants_plan
+            return self._varied_core(self._core_to_vary.pop(), random) if is_core else self._varied_scenario(random)
         if strategy == AIMED:
             return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers
