@@ -72,7 +72,7 @@ from checker.raft.view import APPEND, REQUEST_VOTE
 
 START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is recognised
 BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
-CALLS_CPU_S: Final = 6.0  # since the start; no further call is tried then, so that the draft appears within ten seconds
+CALLS_CPU_S: Final = 6.0  # since the start; only the likeliest call is tried then, so that the draft appears soon
 COMMAND_CPU_S: Final = 1.5  # for each of the two commands of a tried call, so that the last trial ends in time too
 BLOCKED_CPU_S: Final = 3.0  # for a command whose call has not returned; threads may pile up behind its lock
 _MOST_CALLS: Final = 12  # that are tried
@@ -433,10 +433,13 @@ class Drafter:
     def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Candidate]) -> UnknownServers:
         """Choose the first of *calls* that works, and return the cluster after it. The others stay candidates."""
         source, chosen, others = self.source, elected, []
+        likeliest = next((call for call in calls.values() if call.is_complete), None)
         for kind, call in calls.items():
+            # A slow start must not cost the call that nearly always works.
+            is_late = call is not likeliest and time.process_time() > self._calls_end_s
             if not call.is_complete:
                 reason = "fill in the arguments"
-            elif chosen is not elected or time.process_time() > self._calls_end_s or self._is_blind(elected):
+            elif chosen is not elected or is_late or self._is_blind(elected):
                 reason = "not tried"
             elif not (reason := self._try_command(cluster := elected.fork(), kind, call)):
                 source.handlers["command"] = Guess(_as_event(call), "the number reached the logs")

@@ -353,10 +353,18 @@ def test_a_validation_that_a_crash_has_ended_is_no_pass(draft):
     assert code == 0 and "validation ended early" in errors and "passes validation" not in errors
 
 
-def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
+def test_the_likeliest_client_call_is_tried_after_a_slow_start(draft, monkeypatch):
     monkeypatch.setattr("checker.raft.adapter.inference.drafter.CALLS_CPU_S", -1)
 
     code, output, errors = draft("Server")
+
+    assert code == 0 and "the number reached the logs" in output, errors
+
+
+def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
+    monkeypatch.setattr("checker.raft.adapter.inference.drafter.CALLS_CPU_S", -1)
+
+    code, output, errors = draft("Idle", "class Idle(Server):\n    def client_propose(self, command): pass\n")
 
     assert code == 1 and "fill in command" in errors and 's.propose(f"set x {number}"),  # not tried' in output
 
