@@ -185,7 +185,10 @@ def namespace_of(kind: type) -> dict[str, Any]:
 
 
 def referrers(*things: Any) -> list[Any]:
-    """Return the objects that refer to *things*, also those that `gc.freeze` has hidden."""
+    """Return the objects that refer to *things*, also those that `gc.freeze` has hidden.
+
+    Python can freeze only all objects at once, so the objects that are younger than a caller's freeze join it.
+    """
     was_frozen = not FREEZER.is_on and gc.get_freeze_count() > 0  # a freeze within a step would hide its new objects
     gc.unfreeze()
     try:

@@ -80,6 +80,7 @@ def test_finalizers_run_in_the_same_steps_as_without_freezing():
 
 @pytest.mark.parametrize("is_frozen", [False, True])
 def test_a_search_leaves_frozen_only_what_its_caller_has_frozen(is_frozen):
+    check(holders("drop"), strategy=Unbounded(seed=0, runs=1, workers=1))  # The first search calls `referrers`.
     before = Cycle()
     if is_frozen:
         gc.freeze()
