@@ -124,8 +124,7 @@ def result_of_bug(name, row):
     if report.verdict != "fail":
         return "missed"
     (violation,), twin = report.violations, system_of(name, row, is_fixed=True)
-    is_hash_order = (name, row) == ("python", "iteration_order")
-    assert violation.property.endswith("deterministic_step" if is_hash_order else "_tickets"), report
+    assert violation.property.endswith("_tickets"), report
     if name != "python":  # the twin meets the settings that expose the bug
         found_with = violation.space.system.settings
         twin = twin.with_settings({key: found_with[key][0] for key in ("order", "slow_disk", "unsynced_writes")})

@@ -26,7 +26,7 @@ from checker.model.preemption import PREEMPT
 from checker.model.system import EventKind
 
 STRICT_RECOVERY: Final = "strict_recovery"
-SET_ORDER, REVERSES_SETS = "set_order", "iterates over sets in reverse"
+SET_ORDER, REVERSES_SETS, ROTATES_SETS = "set_order", "iterates over sets in reverse", "rotates sets by"
 RAFT, SERVICE, NODES = "a Raft", "a service", "any system"
 
 
@@ -129,7 +129,9 @@ FAULTS: Final[Mapping[str, FaultRow]] = {
         draw=Draw.AT_START,
         hits_node=True,
     ),
-    SET_ORDER: FaultRow("a process with another order in its sets of strings", "Python nodes", signs=(REVERSES_SETS,)),
+    SET_ORDER: FaultRow(
+        "a process with another order in its sets of strings", "Python nodes", signs=(REVERSES_SETS, ROTATES_SETS)
+    ),
     "slow_apply": FaultRow("a state machine that lags behind the commit index", "an event `apply`", RAFT),
     "clock": FaultRow("time that passes between events", "code that reads the clock, or a Raft's event `elapse`"),
     "preemptions": FaultRow(

@@ -171,6 +171,13 @@ class Choices:
         """Return the place of one of *texts*, whose order is the same in every run."""
         return self._take(_distinct(texts))
 
+    def deviate(self, texts: list[str]) -> int:
+        """Return 0, which leaves no trace in the `choice`, and the number of each of *texts* in a further outcome."""
+        number = self._select((None, *texts))
+        self.taken += ((number, len(texts) + 1),)
+        self.texts += (texts[number - 1],) if number else ()
+        return number
+
     def _take(self, texts: list[str], kind: type[int] = int) -> int:
         """Select one of the distinct *texts*, record that choice, and return its number."""
         number = self._select(texts)

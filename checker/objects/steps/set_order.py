@@ -1,9 +1,13 @@
 """Gives each process of a node its own order for sets of strings, whatever the hash seed of the search is.
 
 A real process gets that order from its random hash seed. Here it is a choice: when the user's code first iterates over
-such a set, the step has two outcomes, ascending and descending. The order then lasts until the process ends, because
+such a set, the step has one outcome for each order that is tried. The order then lasts until the process ends, because
 correct code may iterate over a set twice and pair the results. So a saved run replays under every hash seed, and a
 search finds the code that needs two processes to agree on the order.
+
+An order is a rotation of the ascending one, forwards or backwards. For three members, those are all six orders. The
+process keeps the member at which the rotation begins, and not its place: as in a real set, the other members then
+stay in their order when one is removed.
 
 A library gets the order of its process only for a set that the user has passed to it. Its own sets are ascending: it
 may cache the result, so a choice there would depend on earlier runs.
@@ -18,6 +22,7 @@ import atexit
 import builtins
 import dis
 import sys
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import PurePath
@@ -25,9 +30,10 @@ from types import CodeType, FrameType
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
-from checker.model.faults.table import REVERSES_SETS, SET_ORDER
+from checker.model.faults.table import REVERSES_SETS, ROTATES_SETS, SET_ORDER
 from checker.model.introspection import codes_in, frames_from
 from checker.model.support.own_code import PACKAGES, shipped_folders
+from checker.objects.ground.choices import Choices
 from checker.objects.ground.installation import is_library_file
 from checker.objects.ground.line_coverage import POINTS_TOOL, TOOL, add_local_events, take_tool
 from checker.objects.ground.raw_memory import CAN_READ_FRAMES, replace_slot, slot_value
@@ -38,10 +44,12 @@ from checker.objects.world.node import Node
 from checker.objects.world.process import REAL_HASH
 
 ORDERS_GAP: Final = untried(
-    "sets of strings were iterated in ascending and in descending order, but a real process has any order: iterate "
-    "over sorted(...), if the order matters",
+    "sets of strings were iterated in only some orders, but a real process has any order: iterate over sorted(...), "
+    "if the order matters",
     Remedy.CODE,
 )
+MAX_ROTATIONS: Final = 5  # so each server of a cluster of five can come first; each rotation multiplies the states
+_ASCENDING: Final = ("", False)
 _OURS: Final = shipped_folders(*PACKAGES)
 _ITERATORS: Final[Any] = frozenset.__iter__, set.__iter__
 _INSTRUCTION: Final = sys.monitoring.events.INSTRUCTION
@@ -109,19 +117,34 @@ def order_in_step(members: Any, frame: FrameType) -> list[Any] | None:
         return ordered
     if len(ordered) > 2 and SET_ORDER not in RUNNING.node.without:
         RUNNING.node.gaps.add(ORDERS_GAP)
-    return ordered[::-1] if _is_descending(RUNNING.node) else ordered
+    first, is_reversed = _order_of(RUNNING.node, ordered)
+    if first:
+        with outside():
+            place = bisect_left(ordered, first, key=hashed_text)
+        ordered = ordered[place:] + ordered[:place]
+    return ordered[::-1] if is_reversed else ordered
 
 
-def _is_descending(node: Node) -> bool:
-    """Check which order the process of *node* has. Let it choose one, unless a property or an adapter only reads."""
+def _order_of(node: Node, ascending: list[Any]) -> tuple[str, bool]:
+    """Return the `set_order` of the process of *node*. Let it choose, unless a property or an adapter only reads."""
     memory, choices = node.memory, node.choices
-    if memory.reverses_sets is None and node.ids.is_open and not node.is_read and SET_ORDER not in node.without:
+    if memory.set_order is None and node.ids.is_open and not node.is_read and SET_ORDER not in node.without:
         if choices.is_open:
-            memory.reverses_sets = choices.decide(REVERSES_SETS)
+            memory.set_order = _choose_first(choices, ascending), choices.decide(REVERSES_SETS)
         elif memory.object is None:  # Only the event `start` can vary the first `make`, and an adapter has none.
-            memory.reverses_sets = False
+            memory.set_order = _ASCENDING
             choices.has_missed_draw |= not node.keeps_writes_whole
-    return bool(memory.reverses_sets)
+    return memory.set_order or _ASCENDING
+
+
+def _choose_first(choices: Choices, ascending: list[Any]) -> str:
+    """Return the text of the member that begins the rotation, or "" for none. For two, the reverse is the rotation."""
+    count = min(len(ascending), MAX_ROTATIONS)
+    if count < 3 or choices.has_no_room(2 * count):
+        return ""
+    place = choices.deviate([f"{ROTATES_SETS} {place}" for place in range(1, count)])
+    with outside():
+        return hashed_text(ascending[place]) if place else ""
 
 
 def _is_editable(file: str) -> bool:

@@ -15,7 +15,7 @@ _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
-    *("used_ids", "stopping_s", "withheld", "swallowed", "may_redraw", "reverses_sets"),
+    *("used_ids", "stopping_s", "withheld", "swallowed", "may_redraw", "set_order"),
     *("signal_handlers", "was_signalled", "log_handlers", "short_write", "statement_names", "dropped_folders"),
 )
 
@@ -39,7 +39,7 @@ class NodeMemory:
     withheld: tuple[Sequence[Any], ...] = ()  # the sends and the replies of a step whose next turn is held back
     swallowed: tuple[Any, ...] = ()  # exceptions that no code has read yet; see swallowed.py
     may_redraw = False  # it has had no event but a seed, and its `make` has drawn random numbers
-    reverses_sets: bool | None = None  # None until the process has iterated over a set of strings
+    set_order: tuple[str, bool] | None = None  # where sets of strings begin, and whether they are reversed, once chosen
     is_new = False  # it has had no event, and its threads could have started in another order
     folder: str | None = None  # the working directory, once it has changed
     databases: Any = None  # what the connections of sqlite3 share
@@ -133,12 +133,12 @@ class NodeMemory:
         if not errors:
             del self.swallowed
 
-    def take_back_draws(self, stream: tuple[int, int] | None, reverses_sets: bool | None) -> None:
+    def take_back_draws(self, stream: tuple[int, int] | None, set_order: tuple[str, bool] | None) -> None:
         """Give these fields the values that they had before an event that has turned out to be impossible."""
         if stream is not None:
             self.stream = stream
-        if reverses_sets is None:
-            self.__dict__.pop("reverses_sets", None)
+        if set_order is None:
+            self.__dict__.pop("set_order", None)
 
     def has(self, field: str) -> bool:
         """Check whether *field* is stored. Reading a dict would store an empty one."""

@@ -8,6 +8,7 @@ import sys
 from collections import Counter
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from checker.model.determinism.second_process import SWITCH
 from checker.model.faults.table import REVERSES_SETS
 
 Letter = enum.Enum("Letter", "p q r")
+ORDERS = {"".join(order) for order in permutations("pqr")}
 
 
 @dataclass(frozen=True)
@@ -77,10 +79,10 @@ def search(read, bounds=None, **named):
 
 
 @pytest.mark.parametrize("name", READERS)
-def test_a_set_is_read_in_both_orders(name):
+def test_a_set_of_three_is_read_in_each_order(name):
     report, found = search(READERS[name])
 
-    assert (report.verdict, found) == ("pass", {"pqr", "rqp"})
+    assert (report.verdict, found) == ("pass", ORDERS)
     assert "a real process has any order" in report.not_explored
 
 
@@ -96,11 +98,25 @@ def test_the_order_survives_a_trace_function():
         sys.settrace(outer)
         return READERS["star"](peers)
 
-    assert search(read)[1] == {"pqr", "rqp"}
+    assert search(read)[1] == ORDERS
 
 
 def test_a_process_keeps_its_order():
-    assert search(READERS["list"], {"go": 2})[1] == {"pqr", "rqp", "pqr pqr", "rqp rqp"}
+    assert search(READERS["list"], {"go": 2})[1] == ORDERS | {f"{order} {order}" for order in ORDERS}
+
+
+def test_a_removal_keeps_the_order_of_the_other_members():
+    found = search(lambda peers: [*peers, "-", *peers - {"q"}])[1]
+
+    assert found == {f"{order}-{order.replace('q', '')}" for order in ORDERS}
+
+
+def test_each_of_five_members_comes_first():
+    assert search(lambda peers: next(iter(peers | {"s", "t"})))[1] == set("pqrst")
+
+
+def test_a_set_of_two_has_two_outcomes():
+    assert search(lambda peers: list(peers - {"q"}))[0].states == 3
 
 
 def test_without_the_fault_the_order_is_ascending():
@@ -152,6 +168,28 @@ def test_nodes_that_must_agree_on_an_order_fail_their_own_property(kind, how):
 
     assert failure.property == "owners_agree"
     assert sum(REVERSES_SETS in step.choice for step in failure.schedule) == 1
+
+
+class PicksAtStart:
+    def __init__(self, _name, _node):
+        self.choose()
+
+    def choose(self):
+        self.order = "".join({"p", "q", "r"})
+
+
+@pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=200, workers=1)}], ids=["full", "random"])
+def test_a_bug_that_needs_a_rotation_is_found_and_names_it(how):
+    system = ObjectSystem(
+        ["a"], PicksAtStart, events={"choose": PicksAtStart.choose}, without=["restarts", "power_failures"]
+    )
+
+    def is_not_rotated(nodes):
+        return nodes["a"].order != "qrp"
+
+    (failure,) = check(system, properties=[is_not_rotated], bounds=Bounds({"choose": 1}), **how).violations
+
+    assert [step.choice for step in failure.schedule] == ["rotates sets by 1"]
 
 
 def test_a_restart_chooses_again():
