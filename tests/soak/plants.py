@@ -15,8 +15,10 @@ from raftframe.clusters.agent import ServerSpec, StoreFactory, faulty_store, sta
 from raftframe.effects import Done, Write
 from raftframe.entries import Command
 from raftframe.server_state import DurableState
+from raftframe.sessions import Sessions
 from raftframe.states.leader import LeaderState
 from raftframe.states.pending_step import PendingStep
+from raftframe.states.rules.client_sessions import ClientSessions
 from raftframe.states.state_map import StandardStateMap
 
 OPTIONS: Final = evolve(BANK_OPTIONS, snapshot_every=60, snapshot_keeps=30)
@@ -51,6 +53,13 @@ class EarlyAnswers(LeaderState):
                 state = self.states.app.apply(state, entry.command.operation).state
         answer = self.states.app.apply(state, command.operation).answer
         return self.reply(super().on_client_requests(step, (command,)), command, Done(answer))
+
+
+class ForgetsAnswers(ClientSessions):
+    """Applies a retry again. The server claims to keep sessions, because a client does not retry otherwise."""
+
+    def answer_known(self, sessions: Sessions, command: Command) -> None:
+        """Know no earlier answer."""
 
 
 class UnsyncedStore:
@@ -95,6 +104,11 @@ def early_answers() -> StandardStateMap:
     return StandardStateMap(BankingApp(), OPTIONS, mixin=EarlyAnswers)
 
 
+def forgets_answers() -> StandardStateMap:
+    """Return the bank's rules with `ForgetsAnswers`."""
+    return StandardStateMap(BankingApp(), evolve(OPTIONS, sessions=True, filter_retries=False), mixin=ForgetsAnswers)
+
+
 @frozen
 class Plant:
     """The rules and stores of the servers, with or without a fault."""
@@ -108,5 +122,5 @@ PLANTS: Final[Mapping[str, Plant]] = {
     "no-sync": Plant(store=partial(faulty_store, store=unsynced_store)),
     "stale-reads": Plant(states=stale_reads),
     "early-answers": Plant(states=early_answers),
-    "no-sessions": Plant(states=partial(bank_states, evolve(OPTIONS, sessions=False))),
+    "no-sessions": Plant(states=forgets_answers),
 }
