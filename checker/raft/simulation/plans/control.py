@@ -44,6 +44,7 @@ class PlanRequest(NamedTuple):
 class PlanControl(RaftControl):
     """Controls *run*. If it *is_eager*, a server does its background work after each message.
 
+    wakes_removed: a server without a vote gets its turn to time out, as in a scenario. That is slow if it never stands.
     holds: the filters of messages that the plan does not choose, also of those that are not sent yet.
     swept: the server whose crash ends the current block. `has_crashed` tells that it has.
     """
@@ -56,7 +57,7 @@ class PlanControl(RaftControl):
         self.holds: dict[str, PacketFilter] = {}
         self.reads: list[PlanRequest] = []
         self.swept: int | None = None
-        self.has_crashed = False
+        self.has_crashed = self.wakes_removed = False
         self._idle: dict[tuple[int, str], object] = {}  # the last state in which an event was impossible
         self.watch_connects(ends_them=True)
 
@@ -113,8 +114,8 @@ class PlanControl(RaftControl):
 
     def may_time_out(self, server: int) -> bool:
         view = self.view(server)
-        may_be_voter = view.has_uncommitted or self._guide.may_stand(server, view)
-        return may_be_voter and server not in self.timer_is_off
+        has_turn = self.wakes_removed or view.has_uncommitted or self._guide.may_stand(server, view)
+        return has_turn and server not in self.timer_is_off
 
     def keeps_term(self, server: int, kind: str) -> bool:
         view = self.view(server)

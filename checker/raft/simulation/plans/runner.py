@@ -49,6 +49,7 @@ class PlanRunner(RaftStrategy):
         self._plan, self._is_randomized = plan, is_randomized
         limits = RANDOMIZED_LIMITS if is_randomized else PLAIN_LIMITS
         self._control = PlanControl(guide, run, limits, is_eager=is_randomized and self.chance(EAGER_RATE))
+        self._control.wakes_removed = not is_randomized
         self._requests: dict[str, PlanRequest] = {}
         self._conditions = PlanConditions(self._control, self._requests)
         self._skips_until = ""  # the verb that ends a block which is left out
