@@ -166,7 +166,8 @@ def test_the_limit_and_the_shrink_time_cover_many_findings_that_are_slow_to_conf
     "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
 )
 def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
-    properties = ExactProperties(checked for checked in raft.properties if checked.name == "election_safety")
+    chosen = [checked for checked in raft.properties if checked.name == "election_safety"]
+    properties = ExactProperties(chosen, ignored=["truncation"])  # an unelected leader also makes followers break it
 
     report = check(raft, properties=properties, stop_at_first=False, **search)
 
