@@ -25,7 +25,7 @@ from checker.model.support.own_code import file_of_module, origin_of, top_level
 
 _ONLY_CLEAN_UP: Final = frozenset(
     {"logging", "weakref", "multiprocessing", "concurrent", "tempfile", "site", "rlcompleter", "readline"}
-    | {"numba", "llvmlite", "certifi", "colorama", "grpc", "ray"}
+    | {"numba", "llvmlite", "certifi", "colorama", "grpc", "ray", "sys"}
 )
 """The packages whose exit handlers are known to write no results. Any other handler may."""
 _WRITING_TYPES: Final = frozenset(map(object.__hash__, (weakref.finalize, io.BufferedWriter, io.BufferedRandom)))

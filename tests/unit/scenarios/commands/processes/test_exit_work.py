@@ -86,6 +86,20 @@ def test_workers_that_skip_an_exit_handler_warn_once(code, flags, tmp_path):
     assert "--workers 1" in errors
 
 
+def test_the_exit_handlers_of_a_search_are_no_work_of_the_user(tmp_path):
+    code = """import threading
+from checker import ObjectSystem, Unbounded, check
+from checker.model.support.exit_work import find_exit_work
+def go(node): threading.Thread(target=lambda: list({"p", "q"})).start()
+check(ObjectSystem(["a"], lambda *_: [], events={"go": go}, interleave="lines"), strategy=Unbounded(runs=1, workers=1))
+print(find_exit_work())"""
+    (tmp_path / "own.py").write_text(code)
+
+    done = subprocess.run([sys.executable, "own.py"], cwd=tmp_path, capture_output=True, text=True)
+
+    assert done.stdout == "None\n", done.stderr
+
+
 def test_a_plain_project_keeps_its_workers(tmp_path):
     code = "import os\nnote = lambda state: open(f'{os.getpid()}.pid', 'w').close()"
 
