@@ -15,7 +15,7 @@ from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
-from checker.model.faults.socket_faults import GAVE_UP
+from checker.model.faults.socket_faults import GAVE_UP, SOCKET_FAULTS
 from checker.model.support.grouping import grouped
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.quotes import STARTS, is_hang, key_steps
@@ -43,6 +43,7 @@ def is_fault(step: TraceStep) -> bool:
         step.kind in _FAULT_KINDS
         or bool(step.lost)
         or GAVE_UP in step.marks
+        or any(step.name == kind.name for kind in SOCKET_FAULTS)
         or _FAULT_NAME.match(step.name) is not None
     )
 
@@ -182,7 +183,9 @@ def _faults(trace: Trace, event_text: EventText) -> list[str]:
         has_timed_out = _DEADLINE_NAME.match(step.name) is not None and number <= (trace.faults_end or 0)
         if (has_timed_out or is_fault(step)) and not (is_partitioned and step.kind is StepKind.DROP):
             text = event_text(evolve(step, name=step.name.partition(" (")[0]), messages)
-            if step.kind is StepKind.DELIVER and step.lost[0] in messages:
+            if GAVE_UP in step.marks:  # its event only says that the node resumes
+                text = f"{step.actor} gives up on a peer"
+            elif step.kind is StepKind.DELIVER and step.lost[0] in messages:
                 text = f"lose {message_line(messages[step.lost[0]])}"
             steps.setdefault(text, []).append(str(number))
     return [

@@ -6,6 +6,7 @@ import zlib
 from types import SimpleNamespace
 
 import pytest
+from attrs import evolve
 
 from checker import Bounds, ObjectSystem, check
 from checker.model.describing.description import describe, differences
@@ -80,6 +81,13 @@ def test_a_hang_names_a_signal_among_its_faults():
     trace = Trace("", ("a",), {}, (local("sigterm"),), Violation("recovers", "stuck", 1), {FAULTS_END: "1"})
 
     assert hang_lines(trace) == ["Faults: sigterm a (step 1)"]
+
+
+def test_a_hang_names_an_announced_socket_error_and_the_step_that_gives_up():
+    steps = (local("next connect finds no route"), evolve(local("loop_turn"), marks=(GAVE_UP,)))
+    trace = Trace("", ("a",), {}, steps, Violation("recovers", "stuck", 2), {FAULTS_END: "1"})
+
+    assert hang_lines(trace) == ["Faults: next connect finds no route at a (step 1); a gives up on a peer (step 2)"]
 
 
 def test_a_hang_names_the_calls_that_timed_out_before_the_faults_ended():
