@@ -21,6 +21,7 @@ HELD_TURN: Final = f"the next turn{HELD}back"  # of an event loop, so that anoth
 HELD_TIMER: Final = f"the timer{HELD}back"  # it is due, and runs in the turn of the next event
 HELD_TASK: Final = f"its task{HELD}back"  # a timeout has fired, and other code runs before its task learns that
 DRAW: Final = "random draw "  # in the `choice` of an outcome with another random number, before the number of the call
+SHUFFLE: Final = "shuffles sets with seed "  # in the `choice` of an outcome that a step has only if its caller names it
 CONTINUES: Final = " continues"  # in the `choice` of `LOOP_TURN`, between the thread's name and its further choices
 BEFORE_LINE: Final = "before the line"  # follows `HELD`
 
@@ -144,9 +145,9 @@ def preempts_thread(choice: str | None) -> bool:
 
 def choice_of_error(choice: str | None) -> str:
     """Return the *choice* of a step that has raised, if it names an extra outcome in which the step goes on."""
-    return choice if choice and (DRAW in choice or HELD_TASK in choice) else ""
+    return choice if choice and (DRAW in choice or HELD_TASK in choice or SHUFFLE in choice) else ""
 
 
 def is_extra_outcome(choice: str | None) -> bool:
     """Check whether a step has the outcome with *choice* only while `PREEMPTION` is on."""
-    return choice is not None and (HELD in choice or DRAW in choice)
+    return choice is not None and (HELD in choice or DRAW in choice or SHUFFLE in choice)

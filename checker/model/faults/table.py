@@ -22,7 +22,7 @@ from checker.model.network import (
     SIGTERM,
     STREAMS_END,
 )
-from checker.model.preemption import PREEMPT
+from checker.model.preemption import PREEMPT, SHUFFLE
 from checker.model.system import EventKind
 
 STRICT_RECOVERY: Final = "strict_recovery"
@@ -130,7 +130,9 @@ FAULTS: Final[Mapping[str, FaultRow]] = {
         hits_node=True,
     ),
     SET_ORDER: FaultRow(
-        "a process with another order in its sets of strings", "Python nodes", signs=(REVERSES_SETS, ROTATES_SETS)
+        "a process with another order in its sets of strings",
+        "Python nodes",
+        signs=(REVERSES_SETS, ROTATES_SETS, SHUFFLE),
     ),
     "slow_apply": FaultRow("a state machine that lags behind the commit index", "an event `apply`", RAFT),
     "clock": FaultRow("time that passes between events", "code that reads the clock, or a Raft's event `elapse`"),

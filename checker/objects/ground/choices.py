@@ -6,6 +6,7 @@ import _random
 import itertools
 import math
 import random
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import IntEnum
 from typing import Any, Final, TypeAlias, TypeVar
@@ -16,7 +17,7 @@ from checker.errors import UsageError
 from checker.model.caveats import untried
 from checker.model.describing.description import describe, shorten
 from checker.model.live import Chooser
-from checker.model.preemption import DRAW, LOOP_PAUSES, PREEMPTION, holds_thread
+from checker.model.preemption import DRAW, LOOP_PAUSES, OUTCOME_LIMIT, PREEMPTION, SHUFFLE, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event
 
@@ -28,6 +29,7 @@ ARMED_SCALE: Final = 8  # half of those steps hold a thread within so many point
 HOLD_RATE: Final = 1 / 8  # of a live node, at each point
 MAX_DRAWS: Final = 16  # random numbers of one step that vary
 MAX_DRAW_COMBINATIONS: Final = 32  # beyond these, a number varies only if those before it in its step have not
+MAX_SHUFFLE_SEED: Final = 9999
 LEFT_OUT_GAP: Final = untried(
     f"a step had more than {MAX_OUTCOMES} outcomes, and only those with the fewest faults and holds were tried: "
     "random simulation can take the others"
@@ -40,6 +42,7 @@ Taken: TypeAlias = tuple[tuple[int, int], ...]  # of each choice: the number of 
 
 class _Count(IntEnum):
     PAUSE_OR_GO = 2  # the second option is left out unless `LOOP_PAUSES` is on
+    SHUFFLE_SEED = -1  # all options but the first are left out, unless the caller names one
 
 
 class _OwnCount(int):
@@ -86,8 +89,16 @@ def next_choice(event: Event, taken: Taken) -> Chosen | None:
         *before, (number, count) = taken
         if number + 1 < _wanted(count):
             return Chosen(event, (*(one for one, _ in before), number + 1))
+        if count is _Count.SHUFFLE_SEED and not number and (seed := _seed_in(OUTCOME_LIMIT.named.get())):
+            OUTCOME_LIMIT.cuts += 1
+            return Chosen(event, (*(one for one, _ in before), seed))
         taken = tuple(before)
     return None
+
+
+def _seed_in(choice: str) -> int:
+    found = re.search(f"{SHUFFLE}([0-9]{{1,9}})", choice)
+    return int(found[1]) if found else 0
 
 
 def deviations(chosen: NodeEvent, taken: Taken) -> Iterator[Chosen]:
@@ -177,6 +188,20 @@ class Choices:
         self.taken += ((number, len(texts) + 1),)
         self.texts += (texts[number - 1],) if number else ()
         return number
+
+    def shuffle_seed(self) -> int:
+        """Return the seed of a shuffle, or 0 for none. Half of the random runs draw one; no search could try all."""
+        place, chooser = len(self.taken), self._named or self.chooser
+        if chooser is None:
+            seed: int = self._planned[place] if place < len(self._planned) else 0
+        elif isinstance(chooser, str):
+            seed = _seed_in(chooser)
+            seed *= self._select((None, f"{SHUFFLE}{seed}"))
+        else:
+            seed = max(0, int((2 * _draw(chooser) - 1) * MAX_SHUFFLE_SEED)) if PREEMPTION.varies_draws else 0
+        self.taken += ((seed, _Count.SHUFFLE_SEED),)
+        self.texts += (f"{SHUFFLE}{seed}",) if seed else ()
+        return seed
 
     def _take(self, texts: list[str], kind: type[int] = int) -> int:
         """Select one of the distinct *texts*, record that choice, and return its number."""

@@ -7,7 +7,7 @@ search finds the code that needs two processes to agree on the order.
 
 An order is a rotation of the ascending one, forwards or backwards. For three members, those are all six orders. The
 process keeps the member at which the rotation begins, and not its place: as in a real set, the other members then
-stay in their order when one is removed.
+stay in their order when one is removed. Random simulation also shuffles: it sorts by a seeded hash of each member.
 
 A library gets the order of its process only for a set that the user has passed to it. Its own sets are ascending: it
 may cache the result, so a choice there would depend on earlier runs.
@@ -25,6 +25,7 @@ import sys
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from functools import cache
+from hashlib import blake2s
 from pathlib import PurePath
 from types import CodeType, FrameType
 from typing import Any, Final
@@ -49,7 +50,7 @@ ORDERS_GAP: Final = untried(
     Remedy.CODE,
 )
 MAX_ROTATIONS: Final = 5  # so each server of a cluster of five can come first; each rotation multiplies the states
-_ASCENDING: Final = ("", False)
+_ASCENDING: Final = (0, "", False)
 _OURS: Final = shipped_folders(*PACKAGES)
 _ITERATORS: Final[Any] = frozenset.__iter__, set.__iter__
 _INSTRUCTION: Final = sys.monitoring.events.INSTRUCTION
@@ -117,20 +118,25 @@ def order_in_step(members: Any, frame: FrameType) -> list[Any] | None:
         return ordered
     if len(ordered) > 2 and SET_ORDER not in RUNNING.node.without:
         RUNNING.node.gaps.add(ORDERS_GAP)
-    first, is_reversed = _order_of(RUNNING.node, ordered)
-    if first:
+    seed, first, is_reversed = _order_of(RUNNING.node, ordered)
+    if seed or first:
         with outside():
+            if seed:
+                return sorted(ordered, key=lambda one: blake2s(ascii((seed, hashed_text(one))).encode()).digest())
             place = bisect_left(ordered, first, key=hashed_text)
         ordered = ordered[place:] + ordered[:place]
     return ordered[::-1] if is_reversed else ordered
 
 
-def _order_of(node: Node, ascending: list[Any]) -> tuple[str, bool]:
+def _order_of(node: Node, ascending: list[Any]) -> tuple[int, str, bool]:
     """Return the `set_order` of the process of *node*. Let it choose, unless a property or an adapter only reads."""
     memory, choices = node.memory, node.choices
     if memory.set_order is None and node.ids.is_open and not node.is_read and SET_ORDER not in node.without:
-        if choices.is_open:
-            memory.set_order = _choose_first(choices, ascending), choices.decide(REVERSES_SETS)
+        # An adapter reuses the outcomes of a step, which lack a shuffle unless its first caller has named that.
+        if choices.is_open and not node.keeps_writes_whole and (seed := choices.shuffle_seed()):
+            memory.set_order = seed, "", False
+        elif choices.is_open:
+            memory.set_order = 0, _choose_first(choices, ascending), choices.decide(REVERSES_SETS)
         elif memory.object is None:  # Only the event `start` can vary the first `make`, and an adapter has none.
             memory.set_order = _ASCENDING
             choices.has_missed_draw |= not node.keeps_writes_whole

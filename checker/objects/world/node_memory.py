@@ -39,7 +39,7 @@ class NodeMemory:
     withheld: tuple[Sequence[Any], ...] = ()  # the sends and the replies of a step whose next turn is held back
     swallowed: tuple[Any, ...] = ()  # exceptions that no code has read yet; see swallowed.py
     may_redraw = False  # it has had no event but a seed, and its `make` has drawn random numbers
-    set_order: tuple[str, bool] | None = None  # where sets of strings begin, and whether they are reversed, once chosen
+    set_order: tuple[int, str, bool] | None = None  # once chosen: the seed of a shuffle, the first member, the reversal
     is_new = False  # it has had no event, and its threads could have started in another order
     folder: str | None = None  # the working directory, once it has changed
     databases: Any = None  # what the connections of sqlite3 share
@@ -133,7 +133,7 @@ class NodeMemory:
         if not errors:
             del self.swallowed
 
-    def take_back_draws(self, stream: tuple[int, int] | None, set_order: tuple[str, bool] | None) -> None:
+    def take_back_draws(self, stream: tuple[int, int] | None, set_order: tuple[int, str, bool] | None) -> None:
         """Give these fields the values that they had before an event that has turned out to be impossible."""
         if stream is not None:
             self.stream = stream

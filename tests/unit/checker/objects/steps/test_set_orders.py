@@ -5,6 +5,7 @@ import enum
 import os
 import subprocess
 import sys
+import threading
 from collections import Counter
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.model.determinism.second_process import SWITCH
 from checker.model.faults.table import REVERSES_SETS
+from checker.model.preemption import SHUFFLE
 
 Letter = enum.Enum("Letter", "p q r")
 ORDERS = {"".join(order) for order in permutations("pqr")}
@@ -167,7 +169,7 @@ def test_nodes_that_must_agree_on_an_order_fail_their_own_property(kind, how):
     (failure,) = check(system, properties=[owners_agree], bounds=Bounds({"choose": 2}), **how).violations
 
     assert failure.property == "owners_agree"
-    assert sum(REVERSES_SETS in step.choice for step in failure.schedule) == 1
+    assert sum(REVERSES_SETS in step.choice or SHUFFLE in step.choice for step in failure.schedule) == 1
 
 
 class PicksAtStart:
@@ -189,7 +191,67 @@ def test_a_bug_that_needs_a_rotation_is_found_and_names_it(how):
 
     (failure,) = check(system, properties=[is_not_rotated], bounds=Bounds({"choose": 1}), **how).violations
 
-    assert [step.choice for step in failure.schedule] == ["rotates sets by 1"]
+    (step,) = failure.schedule
+    assert step.choice == "rotates sets by 1" or (how and step.choice.startswith(SHUFFLE))
+
+
+class Quorum:
+    """The small set fixes the order of the process, and no rotation separates the neighbours `p` and `q`."""
+
+    def __init__(self, _name, _node):
+        self.peers, self.first = list({"x", "y"}), ""
+
+    def write(self):
+        self.first = "".join(sorted([*{"p", "q", "r", "s", "t"}][:2]))
+
+    def write_or_raise(self):
+        self.write()
+        assert self.first != "qs"
+
+
+class LateQuorum(Quorum):
+    def __init__(self, _name, _node):
+        self.first = ""
+
+
+def is_not_striped(nodes):
+    return nodes["a"].first != "qs"
+
+
+@pytest.mark.parametrize("event", [Quorum.write, Quorum.write_or_raise])
+def test_random_simulation_finds_an_order_that_is_no_rotation(event):
+    system = ObjectSystem(["a"], Quorum, events={"write": event})
+
+    (failure,) = check(system, properties=[is_not_striped], strategy=Unbounded(runs=300, workers=1)).violations
+
+    assert failure.property == ("is_not_striped" if event is Quorum.write else "no_handler_error")
+    assert sum(SHUFFLE in step.choice for step in failure.schedule) == 1
+
+
+def write_in_thread(node):
+    threading.Thread(target=node.write).start()
+
+
+def test_the_shrinker_removes_the_steps_before_a_shuffle():
+    events, without = {"write": write_in_thread}, ["restarts", "power_failures"]
+    system = ObjectSystem(["a"], LateQuorum, events=events, without=without)
+
+    (failure,) = check(system, properties=[is_not_striped], strategy=Unbounded(seed=0, workers=1)).violations
+
+    assert [step.kind for step in failure.schedule if step.kind != "loop_turn"] == ["write"]
+
+
+def test_a_shuffle_keeps_the_order_of_the_members_that_remain():
+    def go(found):
+        members = set("pqrst")
+        found[:] = "".join(members).replace("r", ""), "".join(members - {"r"})
+
+    def agree(nodes):
+        return len(set(nodes["a"])) < 2
+
+    system = ObjectSystem(["a"], lambda *_: [], events={"go": go})
+
+    assert not check(system, properties=[agree], strategy=Unbounded(runs=30, workers=1)).violations
 
 
 def test_a_restart_chooses_again():
