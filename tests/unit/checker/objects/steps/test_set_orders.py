@@ -196,7 +196,7 @@ def test_a_bug_that_needs_a_rotation_is_found_and_names_it(how):
 
 
 class Quorum:
-    """The small set fixes the order of the process, and no rotation separates the neighbours `p` and `q`."""
+    """The small set fixes the order of the process. Besides, no rotation begins with `q` and `s`."""
 
     def __init__(self, _name, _node):
         self.peers, self.first = list({"x", "y"}), ""
