@@ -85,11 +85,15 @@ def _remember_newcomers(known: frozenset[tuple[ActorId, str]], seen: tuple[Any, 
 
 
 def _campaigns_as_a_voter(actor: ActorId, before: State, event: Event, step: Step) -> str | None:
-    server = server_of(before).state
-    asks = any(isinstance(send.message, RequestVote) for send in step.sends)
-    is_voter = server is None or server.configuration.is_voter(server.identity)
-    may_be_needed = server is not None and server.configuration_index > server.commit_index  # dissertation §4.2.2
-    return f"{actor} requests votes, but is not a voter" if asks and not is_voter and not may_be_needed else None
+    """Judge the step that starts an election. Asynchronous storage sends its RequestVote RPCs in a later step, and by
+    then the server may have learned that its removal is committed.
+    """
+    then, now = server_of(before).state, server_of(step.state).state
+    if then is None or now is None or now.term == then.term or now.voted_for != now.identity:
+        return None
+    may_be_needed = then.configuration_index > then.commit_index  # dissertation §4.2.2
+    is_allowed = then.configuration.is_voter(then.identity) or may_be_needed
+    return None if is_allowed else f"{actor} requests votes, but is not a voter"
 
 
 def _newcomer_has_its_addition(actor: ActorId, before: State, event: Event, step: Step) -> str | None:

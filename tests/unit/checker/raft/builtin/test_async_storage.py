@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from checker.model.system import Local, Step
+from checker.model.system import Deliver, Local, Step
 from checker.raft.builtin.system import TORN, RaftServer, RaftSystem
-from raftframe import Options, Role, StandardStateMap
+from checker.raft.mutants.membership import CampaignsAsALearner, only_voters_campaign
+from raftframe import Configuration, DurableState, Entry, Log, Options, Role, StandardStateMap
 from raftframe.api.app import RecordingApp
-from raftframe.messages import RequestVote
+from raftframe.messages import AppendEntries, RequestVote
 
 SYSTEM = RaftSystem(StandardStateMap(RecordingApp(), Options(noop=False, async_storage=True)))
 
@@ -87,3 +88,32 @@ def test_others_may_rely_on_what_is_stored_only() -> None:
     assert after(standing, "store").promised.term == 1
     assert standing.state is not None
     assert standing.state.role is Role.CANDIDATE
+
+
+def judge_a_demoted_voter(*events, mixin=None):
+    """Return what `only_voters_campaign` says of each event, and the last step. The log of s1 makes it a learner."""
+    options = Options(noop=False, async_storage=True, membership=True)
+    system = RaftSystem(StandardStateMap(RecordingApp(), options, mixin=mixin))
+    log = Log((Entry(1, Configuration(("s2", "s3"), learners=("s1",))),))
+    server, reasons = system.restarted("s1", RaftServer.down_with(DurableState(term=1, log=log))), []
+    for event in events:
+        step = system.step("s1", server, event)
+        reasons.append(only_voters_campaign.check("s1", server, event, step))
+        server = step.state
+    return reasons, step
+
+
+DEMOTION_IS_COMMITTED = Deliver("s2", AppendEntries("s2", "s1", 2, 1, 1, (), commit_index=1))
+
+
+def test_requests_of_a_legal_election_may_leave_after_the_demotion_is_committed():
+    reasons, stored = judge_a_demoted_voter(Local("timeout"), DEMOTION_IS_COMMITTED, Local("store"))
+
+    assert RequestVote in {type(send.message) for send in stored.sends}
+    assert reasons == [None, None, None]
+
+
+def test_an_election_of_a_learner_fails_before_its_requests_leave():
+    reasons, _ = judge_a_demoted_voter(DEMOTION_IS_COMMITTED, Local("timeout"), mixin=CampaignsAsALearner)
+
+    assert reasons == [None, "s1 requests votes, but is not a voter"]
