@@ -16,6 +16,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from checker import ObjectSystem, RaftAdapter
+from checker.raft.simulation.plans.core import core_plans
+from scenarios.raft.adapter.conformance import run_scenario
+from tests.differential.sampling import open_variant
 
 TICK_S, TIMEOUT_S = 0.25, (1.5, 3)
 BUGS = {
@@ -354,3 +357,10 @@ def adapter(style_name, bug=None):
         return {field: getattr(raft, field) for field in ("role", "term", "vote", "commit", "log", "applied", "data")}
 
     return RaftAdapter(cluster, server=server, reply=lambda output: output, trial=bug is None)
+
+
+def scenario_runner(raft):
+    """Return a function that runs one scenario of the core on *raft*, as `check` does."""
+    config = open_variant(raft, raft.properties, raft.network).config
+    sizes = {plan.name: plan.size for plan in core_plans(())}
+    return lambda name: run_scenario(config, name, sizes[name])

@@ -327,6 +327,11 @@ class Facts:
         most = 2 * self.timers_to_campaign
         return ticks.count_timers_to_forget(lambda count: self.assuming(timers_to_forget=count).stepper, most)
 
+    @_probe(0, shared_from=0)
+    def timers_to_poll(self) -> int:
+        """The timers for which a message waits in the inbox of a follower, or 0 if that handles it at once."""
+        return ticks.count_timers_to_poll(self.original)
+
     @_probe()
     def tick(self) -> tuple[str, float | None] | None:
         """The kind and the length of a tick of which a follower takes several before it stands, or None."""

@@ -32,6 +32,7 @@ from checker.raft.view import FOLLOWER
 LEAST_TICKS_TO_STAND: Final = 3  # one event may end a lease, and the next one be the whole timeout
 _FRACTIONS: Final = tuple(4**-power for power in range(1, 8))  # an event may sleep much longer than it needs to
 _PRECISION_S: Final = 1e-5
+_TIMERS_TO_CONNECT: Final = 3  # of a candidate whose requests wait in a queue
 
 
 @frozen
@@ -73,7 +74,9 @@ class Ticker:
         """Return the step in which the follower *name* ticks until its next tick would start an election."""
         if server.role != FOLLOWER:
             return ()
-        steps = self.stepper.until_last_tick(name, server, self.kind) if self.length_s is None else None
+        steps = self.stepper.until_last_polls(name, server, 1)
+        if steps is None and self.length_s is None:
+            steps = self.stepper.until_last_tick(name, server, self.kind)
         if steps is None:
             steps = tuple(idle for ticks, idle, _ in self.until_election(name, server) if ticks > 1)
         return tuple(self.stepper.checked(server, Local(PASS_TIME), step) for step in steps)
@@ -114,6 +117,31 @@ def count_timers_to_forget(assuming: Callable[[int], Stepper], most: int) -> int
     too_many: set[int] = set()
     count = bisect_left(range(most), True, lo=1, key=forgets_after)
     return count - (count in too_many)
+
+
+def count_timers_to_poll(stepper: Stepper) -> int:
+    """Return `Facts.timers_to_poll`, from the first request that a new voter gets."""
+    if not stepper.times_out_by_timer or len(stepper.reader.founders) < 2:
+        return 0
+    candidate, voter = stepper.names[:2]
+    with live_leader(stepper, ["timeout"], stepper.untimed_kinds) as (cluster, live):
+        for _ in range(_TIMERS_TO_CONNECT * stepper.facts.connects_later):
+            cluster.take(candidate, "timer")
+            cluster.settle()
+        server = cluster.server(voter)
+
+        def is_response(message: object) -> bool:
+            return bool(live.reader.message(message).type.endswith("Response"))
+
+        def ends(before: State, step: Step) -> bool:
+            has_changed = live.reader.server(step.state) != server.view
+            return has_changed or any(is_response(send.message) for send in step.sends) or live.campaigns(before, step)
+
+        has_responded = any(is_response(packet.message) for packet in cluster.run.arrived if packet.source == 1)
+        if has_responded or server.view.term >= cluster.view(candidate).term > 0:
+            return 0
+        found = sequences(live.system, live.actor_of(voter), server.state, live.timer, ends, stepper.facts.patience)
+        return next((timers for timers, idle, last in found if not live.campaigns(idle.state, last)), 0)
 
 
 def check_countdown(stepper: Stepper) -> bool:

@@ -556,7 +556,7 @@ class Trial(FaultFreeRun):
         for message, before, after in self.sent:
             if message.type in (REQUEST_VOTE, VOTE, APPEND, APPENDED) and message.grant is not False:  # it may echo one
                 self.expect(
-                    message.term in (None, before.term, after.term),
+                    message.term is None or before.term <= message.term <= after.term,  # a poll may pass several
                     f"a server in term {after.term} sent {message}; check `term` {IN_MESSAGE} and {IN_SERVER}",
                 )
             if message.type == APPEND:
