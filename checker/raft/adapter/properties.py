@@ -69,11 +69,14 @@ def last_kept_candidacy(reader: Reader, before: AdaptedServer, after: AdaptedSer
     return min(after.view.term, before.view.term - is_storing)
 
 
-def votes_for_itself(name: ActorId, view: ServerView) -> bool:
+def votes_for_itself(name: ActorId, before: ServerView, view: ServerView) -> bool:
     """Check whether asking for votes implies the server's own.
 
     One that is no voter may ask (dissertation §4.2.2). So may a late thread of a follower, which counts no votes.
+    A candidate that calls itself like any other voter may have granted the vote of a rival first.
     """
+    if (before.role, before.term) == (CANDIDATE, view.term) and before.vote != name and view.vote not in (None, name):
+        return False
     is_voter = not view.members or name in (*view.members, *view.outgoing)
     return view.vote == name or (is_voter and view.role != FOLLOWER)
 
@@ -113,7 +116,7 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE and CRASHED_IN_WRITE in step.marks:
             continue  # a candidate may ask while it stores its own vote
-        is_own = message.type == REQUEST_VOTE and votes_for_itself(actor, now.view)
+        is_own = message.type == REQUEST_VOTE and votes_for_itself(actor, then.view, now.view)
         # Several tasks can send in one step. Their terms may differ, so only the first vote may lack its own.
         if (is_own or (message.type == VOTE and message.grant)) and not (votes and message.term is None):
             votes.append((term if message.term is None else message.term, actor if is_own else send.target))

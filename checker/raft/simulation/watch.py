@@ -73,7 +73,8 @@ class RaftWatch:
             self._withdrawn.add(candidacy := (actor, after.view.term))
             if self._votes.get(candidacy) == self._names[actor]:
                 del self._votes[candidacy]
-        if step.sends and self._votes_twice(actor, after.view, step) and "one_vote_per_term" in self._checked:
+        votes_twice = step.sends and self._votes_twice(actor, before.view, after.view, step)
+        if votes_twice and "one_vote_per_term" in self._checked:
             found = found or "one_vote_per_term"
         has_committed = after.view.commit != before.view.commit or after.view.executed is not before.view.executed
         if self._clients is not None and (step.outputs or type(event) is Local or has_committed):
@@ -83,13 +84,13 @@ class RaftWatch:
                 self._history, found = move.state, found or (move.broken and self._clients.name)
         return found
 
-    def _votes_twice(self, actor: int, view: ServerView, step: Step) -> bool:
+    def _votes_twice(self, actor: int, before: ServerView, view: ServerView, step: Step) -> bool:
         for send in step.sends:
             message = self._reader.live_message(send.message)
             if message.type in (REQUEST_VOTE, VOTE):
                 own = (
                     CRASHED_IN_WRITE not in step.marks
-                    and votes_for_itself(self._names[actor], view)
+                    and votes_for_itself(self._names[actor], before, view)
                     and self._names[actor]
                 )
                 chosen = own if message.type == REQUEST_VOTE else message.grant and send.target
