@@ -1,10 +1,14 @@
 """A random run lets a follower forget its leader without looking ahead."""
 
+import subprocess
+import sys
 from contextlib import closing
 from functools import partial
+from pathlib import Path
 
 import pytest
 
+from benchmarks.corpus.catalog import PROGRAMS, CorpusProgram
 from checker import RaftAdapter, Unbounded, check
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.features import PARTIAL_EXPIRE
@@ -88,3 +92,14 @@ def test_a_bug_at_the_end_of_the_lease_is_found_and_reported_with_expire():
 
     assert report.violations[0].property == "one_vote"
     assert report.violations[0].schedule[-1].kind == "expire"
+
+
+@pytest.mark.always
+def test_a_learner_forgets_its_leader_before_an_election(tmp_path):
+    folder = CorpusProgram.read(PROGRAMS / "raft_sqlite_learners").copy_to(tmp_path / "raft", None)
+    scenario = "portable/learners/learner_that_missed_its_promotion_votes"
+    command = [Path(sys.executable).with_name("raftframe"), "run", scenario, "--system=adapter.py:raft"]
+
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+    assert done.returncode == 0, done.stdout
