@@ -1,8 +1,8 @@
 """The default `check` finds each bug of Figure 2 in a Raft of any style, and passes that Raft without the bug.
 
-The conformance suite detects each of these bugs. The runs suffice for the core and little else, so no verdict depends
-on the luck of a random run. The whole matrix is slow, so CI runs a sample, in
-which each Raft gets the scenarios of one clause.
+The core fails each bug in each style, and `check` runs the whole core in each style. A `check` of each pair would take
+hours, so each bug gets one. Its runs suffice for the core and little else, so no verdict depends on the luck of a
+random run. CI runs a sample.
 """
 
 import json
@@ -10,16 +10,15 @@ import os
 import random
 import subprocess
 import sys
-from itertools import product
+from functools import cache
+from itertools import cycle, product
 from pathlib import Path
 
 import pytest
 
 from checker.raft.simulation.plans.core import FIGURE_2, core_plans
 from checker.simulation.portfolio import ScenarioStatus
-from scenarios.raft.adapter.conformance import run_scenario
-from tests.differential.sampling import open_variant
-from tests.quality.styled_rafts import BUGS, STYLES, adapter
+from tests.quality.styled_rafts import BUGS, STYLES, adapter, scenario_runner
 from tests.tidy.repository import ROOT
 
 RAFTFRAME = Path(sys.executable).with_name("raftframe")
@@ -39,26 +38,34 @@ def check(folder, style, bug=None):
     return json.loads(done.stdout)
 
 
-def scenario_runner(raft):
-    """Return a function that runs one scenario of the core on *raft*, as `check` does."""
-    config = open_variant(raft, raft.properties, raft.network).config
-    sizes = {plan.name: plan.size for plan in core_plans(())}
-    return lambda name: run_scenario(config, name, sizes[name])
-
-
 def test_each_clause_has_a_bug():
     assert BUGS.keys() == FIGURE_2.keys()
+
+
+@cache
+def correct_runner(style):
+    return cache(scenario_runner(adapter(style)))
+
+
+def assert_the_clause_fails_only_the_bug(style, bug):
+    faulty = scenario_runner(adapter(style, bug))
+
+    failed = next((name for name in FIGURE_2[CLAUSES[bug]].split() if faulty(name).finding), None)
+
+    assert failed is not None
+    control = correct_runner(style)(failed)
+    assert (control.status, control.finding) == (ScenarioStatus.RAN, None)
 
 
 @pytest.mark.always
 @pytest.mark.parametrize(("style", "bug"), SAMPLE)
 def test_a_scenario_of_the_core_fails_only_the_raft_with_the_bug(style, bug):
-    faulty, correct = scenario_runner(adapter(style, bug)), scenario_runner(adapter(style))
+    assert_the_clause_fails_only_the_bug(style, bug)
 
-    failed = next(name for name in FIGURE_2[CLAUSES[bug]].split() if faulty(name).finding)
-    control = correct(failed)
 
-    assert (control.status, control.finding) == (ScenarioStatus.RAN, None)
+@pytest.mark.parametrize(("style", "bug"), list(product(STYLES, CLAUSES)))
+def test_the_core_fails_each_bug_in_each_style(style, bug):
+    assert_the_clause_fails_only_the_bug(style, bug)
 
 
 @pytest.mark.always
@@ -66,8 +73,8 @@ def test_check_fails_a_stale_vote_that_counts_at_the_next_tick(tmp_path):
     assert check(tmp_path, "callbacks_deferring_with_lease", "counts_stale_votes")["verdict"] == "fail"
 
 
-@pytest.mark.parametrize(("style", "bug"), list(product(STYLES, CLAUSES)))
-def test_check_fails_each_bug_in_each_style(style, bug, tmp_path):
+@pytest.mark.parametrize(("style", "bug"), list(zip(cycle(STYLES), CLAUSES)))
+def test_check_fails_each_bug(style, bug, tmp_path):
     assert check(tmp_path, style, bug)["verdict"] == "fail"
 
 

@@ -44,8 +44,9 @@ NEVER_IN_CI = (
     "tests/tidy/test_pictures.py::test_pictures_look_like_the_pages_of_today",
     # Each case takes between half a minute and four minutes.
     "tests/quality/test_suite_on_corpus.py",
-    # Each of several hundred cases runs `check`. Another test of that file has a sample.
-    "tests/quality/test_styles.py::test_check_fails_each_bug_in_each_style",
+    # Each case builds a Raft or runs `check`. Another test of that file has a sample.
+    "tests/quality/test_styles.py::test_the_core_fails_each_bug_in_each_style",
+    "tests/quality/test_styles.py::test_check_fails_each_bug",
     "tests/quality/test_styles.py::test_check_passes_a_correct_raft_of_each_style",
     # Each case searches an application on PostgreSQL.
     f"{SERVERS}/test_searches.py",
