@@ -12,6 +12,13 @@ class KeepsItsTimerRunning(small_raft.Server):
         self.ticks = ticks
 
 
+class KeepsItsTimerOnARejection(small_raft.Server):
+    def on_append(self, sender, index, log_term, **message):
+        ticks, fits = self.ticks, index <= len(self.log) and self.term_at(index) == log_term
+        super().on_append(sender, index, log_term, **message)
+        self.ticks = self.ticks if fits else ticks
+
+
 class TakesCommandsInAnyRole(small_raft.Server):
     def propose(self, command):
         if self.role == "leader":
@@ -155,6 +162,7 @@ def with_reads(program):
 _caller, _forwarder = rafts.with_calls(rafts.Caller), rafts.with_forwarding(rafts.Forwarder)
 
 keeps_its_timer_running = small_raft.raft, rafts.adapt(KeepsItsTimerRunning)
+keeps_its_timer_on_a_rejection = small_raft.raft, rafts.adapt(KeepsItsTimerOnARejection)
 takes_commands_in_any_role = small_raft.raft, rafts.adapt(TakesCommandsInAnyRole)
 skips_its_last_follower = small_raft.raft, rafts.adapt(SkipsItsLastFollower, trial=False)
 stays_a_candidate_on_a_heartbeat = rafts.adapt(SendsHeartbeats), rafts.adapt(StaysACandidateOnAHeartbeat)
