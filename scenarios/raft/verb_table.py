@@ -59,7 +59,7 @@ _GROUPS: Final = {
             "pass_time n",
             raft.PassTime,
             "pass_time s2",
-            "let time pass at the follower n, and stop just before its election timer fires",
+            "let time pass at the follower n, and stop just before its election timer fires, or one poll earlier",
             rule="servers",
         ),
         Verb(
