@@ -137,8 +137,8 @@ def sync_point(file: disk.File | None, path: str, *part: int) -> None:
         elif file is None:  # Another thread would get the error too, so its success must store its own changes.
             memory.dropped_folders = tuple(sorted({*memory.dropped_folders, (path, node.is_in_thread)}))
         else:
-            is_lent = any(one is not None and one.lends(file) for one in (reference() for reference in memory.maps))
-            disk.set_or_forget(file, "may_be_rewritten", is_lent or (file.may_be_rewritten and bool(file.dropped)))
+            lent = [one.watch_buffers(file) for reference in memory.maps if (one := reference()) is not None]
+            disk.set_or_forget(file, "may_be_rewritten", any(lent) or (file.may_be_rewritten and bool(file.dropped)))
             file.drop_dirty_pages(*part)
         disk.fail(errno.EIO, hint=INJECTED)
     if memory.has_failed_sync and node.crash_image is None:

@@ -21,6 +21,7 @@ _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE",
 _READS, _WRITES = getattr(mmap, "PROT_READ", 1), getattr(mmap, "PROT_WRITE", 2)
 _ALL: Final = slice(None)
 _PACK_INTO: Final = struct.Struct.pack_into
+_SET_CLASS: Final = vars(object)["__class__"].__set__  # a stand-in hides that attribute
 
 
 class MemoryMap(StandIn, bytearray):
@@ -60,28 +61,25 @@ class MemoryMap(StandIn, bytearray):
         if is_shared:
             self._is_shared = True
             self._list_maps(weakref.ref(self))
+            if self._file.dropped:
+                self.watch_buffers(self._file)
 
     def _list_maps(self, *added: Any) -> None:
         memory = RUNNING.node.memory
         others = [one for one in memory.maps if one() is not None and one() is not self]
         disk.set_or_forget(memory, "maps", (*others, *added))
 
-    def lends(self, file: disk.File) -> bool:
-        """Check whether this is a writable map of *file*, and a buffer such as a `memoryview` has it now."""
+    def watch_buffers(self, file: disk.File) -> bool:
+        """If this is a writable map of *file*, note its further buffers, and check whether it has one now."""
         if self._file is not file or self._is_read_only:
             return False
+        _SET_CLASS(self, _WatchedMap)
         try:
             super().append(0)  # only an attempt to resize tells
         except BufferError:
             return True
         super().pop()
         return False
-
-    def __buffer__(self, flags: int) -> memoryview:
-        may_write = flags & BufferFlags.WRITABLE or flags == BufferFlags.FULL_RO  # `memoryview` asks for the latter
-        if may_write and self._is_shared and not self._is_read_only and self._file.dropped and RUNNING.is_here:
-            self._file.may_be_rewritten = True
-        return super().__buffer__(flags)
 
     def __bytes__(self) -> bytes:
         return bytes(super().__buffer__(BufferFlags.SIMPLE))
@@ -254,6 +252,16 @@ class MemoryMap(StandIn, bytearray):
             self._list_maps()
 
 
+class _WatchedMap(MemoryMap):
+    """A map after a failed sync. Only it has `__buffer__`, which puts a wrapper into `memoryview(pages).obj`."""
+
+    def __buffer__(self, flags: int) -> memoryview:
+        may_write = flags & BufferFlags.WRITABLE or flags == BufferFlags.FULL_RO  # `memoryview` asks for the latter
+        if may_write and self._is_shared and self._file.dropped and RUNNING.is_here:
+            self._file.may_be_rewritten = True
+        return super().__buffer__(flags)
+
+
 def _file_to_map(fileno: int, length: int, offset: int, *, writes: bool) -> disk.File:
     """Return the file of a descriptor. Raise if the part cannot be mapped."""
     if fileno == -1:
@@ -274,7 +282,7 @@ def _pack_into(*given: Any) -> None:
     """Do what `pack_into` does, given a format or a `Struct`. A map with dropped pages learns which bytes it writes."""
     is_struct = bool(given) and isinstance(given[0], struct.Struct)
     real = _PACK_INTO if is_struct else original(struct.pack_into)
-    if len(given) < 3 or type(given[1]) is not MemoryMap or not given[1]._file.dropped:
+    if len(given) < 3 or type(given[1]) is not _WatchedMap or not given[1]._file.dropped:
         real(*given)
         return
     layout, pages, offset, *values = given
