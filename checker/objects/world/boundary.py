@@ -258,8 +258,13 @@ def _close_handler(handler: logging.Handler) -> None:
 
 
 def _shut_down_logging() -> None:
-    handlers = RUNNING.node.memory.log_handlers
-    original(logging.shutdown)([*map(weakref.ref, handlers)])
+    """As in Python, the list keeps no handler alive: a closed `MemoryHandler` frees its target, which stays open."""
+    memory = RUNNING.node.memory
+    references = [*map(weakref.ref, memory.log_handlers)]
+    disk.set_or_forget(memory, "log_handlers", ())
+    original(logging.shutdown)(references)
+    still_open = tuple(one for reference in references if (one := reference()) is not None and not one._closed)
+    disk.set_or_forget(memory, "log_handlers", still_open + memory.log_handlers)
 
 
 def _open_log(handler: logging.FileHandler) -> Any:
