@@ -85,7 +85,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "deliver P [all] [(choice)]",
             tree.Deliver,
             "deliver ask ann -> bob",
-            "deliver and handle the oldest matching message, or all of them; a node that polls does so at its next poll",
+            "deliver and handle the oldest matching message, or all of them; a node that polls does so at a poll",
         ),
         Verb(
             "drop P",
