@@ -60,7 +60,7 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "conceding to a leader": "elections/candidate_concedes",
     "repeated elections": """
         elections/everybody_stands persistence/timer_outlives_a_failed_write elections/heartbeat_restarts_the_timer
-        elections/granted_vote_restarts_the_timer""",
+        elections/granted_vote_restarts_the_timer elections/rejected_entries_restart_the_timer""",
 }
 """The scenarios of the conformance suite for each clause."""
 EXTENSIONS: Final[Mapping[str, str]] = {

@@ -31,7 +31,7 @@ def search(*flags, runs=70):
 
 @pytest.mark.parametrize("options", ["", "prevote", "membership", "prevote check_quorum transfer snapshots"])
 def test_the_standard_rules_pass_after_the_whole_core_without_a_warning(options):
-    report = search(*(f"--option={name}=on" for name in options.split()), runs=90 if options else 70)
+    report = search(*(f"--option={name}=on" for name in options.split()), runs=95 if options else 70)
 
     core = report["sampling"]["core"]
     assert (report["verdict"], report["departures"]) == ("pass", [])
