@@ -12,6 +12,7 @@ from checker.raft.view import DOWN, ServerView
 
 VIEW_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "members", "learners", "data")
 NO_OPS: Final[tuple[object, ...]] = (None, "", b"")  # as the command of an entry
+WAS_PAUSED: Final = "was_paused"  # the mark of a delivery in which the server may also finish earlier work
 
 Waiting = tuple[tuple[int, int, int], ...]
 
