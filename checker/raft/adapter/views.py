@@ -75,3 +75,13 @@ class ExpiredServer(AdaptedServer):
     """A server that has had a `partial expire`, and since then no request of a leader."""
 
     __slots__ = ()
+
+
+class SilentServer(AdaptedServer):
+    """A server whose last event was a `timeout` in which its timers fired, and it never campaigned.
+
+    So it has no work left on a timer, no lease, and no unusually long timeout. A recovery check would otherwise look
+    for these in each round, and replay thousands of timers each time.
+    """
+
+    __slots__ = ()

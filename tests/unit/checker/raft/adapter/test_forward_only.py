@@ -8,6 +8,7 @@ from checker import ObjectSystem, RaftAdapter, UsageError
 from checker.model.system import EVENT_IGNORED, Local, as_steps
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.live import _MomentSystem
+from checker.raft.adapter.timers import MOST_TICKS
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
 from examples import small_raft
@@ -126,7 +127,7 @@ def test_live_servers_replay_nothing(monkeypatch):
 
 
 def test_a_poller_that_tells_its_work_replays_less(monkeypatch):
-    kinds = ["timeout", "timer", "timer"]
+    kinds = ["timeout", "heartbeat", "timer", "timer"]
     telling = adapt(PollsItsInbox, has_timer_work=lambda server: bool(server.inbox))
 
     assert 2 * replays_in_a_walk(telling, monkeypatch, kinds) < replays_in_a_walk(
@@ -252,3 +253,22 @@ def test_the_scheduler_of_a_scenario_fires_only_the_timer_whose_turn_it_is(tmp_p
 
     assert play(tmp_path, "busy", ["eventually s1 is leader"]).verdict == "pass"
     assert {name for name, event in tried if event == Local("timeout")} == {"s1"}
+
+
+class CampaignsOnce(small_raft.Server):
+    def tick(self):
+        if self.role != "candidate":
+            super().tick()
+
+
+def test_a_server_that_has_ignored_its_timers_is_not_probed_again(monkeypatch):
+    run, events, take = Run.of(adapt(CampaignsOnce, trial=False)), [], _MomentSystem.take
+    assert [run.fire(0, "timeout") for _ in range(2)] == [True, False]
+    monkeypatch.setattr(_MomentSystem, "take", lambda *given: events.append(given) or take(*given))
+
+    has_worked, ticks_for_work = run.fire(0, "timer"), len(events)
+    run.fire(0, "timeout")
+
+    run.nodes.close()
+    assert (has_worked, ticks_for_work) == (False, 0)
+    assert small_raft.ELECTION_TICKS < len(events) < MOST_TICKS
