@@ -104,6 +104,25 @@ func TestALeaseOutlastsATransfer(t *testing.T) {
 	}
 }
 
+// Server 2 leads, and counts this server's response to its heartbeat for its lease. Server 3 may win meanwhile.
+func TestALateRefusalEndsALeaseAtAFollower(t *testing.T) {
+	votesAfter := func(late ...raftpb.Message) bool {
+		node, _ := newNode(raft.Config{CheckQuorum: true, PreVote: true, ReadOnlyOption: raft.ReadOnlyLeaseBased})
+		must(node.Step(raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 2}))
+		for _, message := range late {
+			must(node.Step(message))
+		}
+		must(node.Step(raftpb.Message{Type: raftpb.MsgVote, From: 3, To: 1, Term: 3, LogTerm: 1, Index: 1}))
+		return node.BasicStatus().Vote == 3
+	}
+
+	refusal := raftpb.Message{Type: raftpb.MsgPreVoteResp, From: 3, To: 1, Term: 3, Reject: true}
+
+	if votesAfter() || !votesAfter(refusal) {
+		t.Errorf("votes without the refusal: %v; with it: %v", votesAfter(), votesAfter(refusal))
+	}
+}
+
 // Server 3 is removed at index 2, and is a voter again in the snapshot at index 3.
 func TestAWaitingChangeUndoesALaterSnapshot(t *testing.T) {
 	node, store := newNode(raft.Config{AsyncStorageWrites: true})

@@ -263,9 +263,14 @@ def test_the_library_alone_applies_a_waiting_change_on_top_of_a_snapshot(name, v
 
 
 @pytest.mark.parametrize(
-    ("name", "verdict"), [("reads/candidate_within_a_lease", "pass"), ("reads/read_after_a_transfer", "fail")]
+    ("name", "verdict"),
+    [
+        ("reads/candidate_within_a_lease", "pass"),
+        ("reads/read_after_a_transfer", "fail"),
+        ("reads/late_refusal_within_a_lease", "fail"),
+    ],
 )
-def test_a_lease_of_the_library_is_safe_until_a_transfer(name, verdict):
+def test_a_lease_of_the_library_is_safe_until_a_transfer_or_a_late_refusal(name, verdict):
     (result,) = run_file(FOLDER / f"{name}.scenario", system="examples.etcd_raft.adapter:with_leases").instances
 
     assert result.verdict == verdict
