@@ -58,7 +58,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.objects.servers.redis import Redis
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
-    from checker.raft.adapter.spellings import message_fields
+    from checker.raft.adapter.reading.spellings import message_fields
     from checker.raft.builtin.application_contract import check_application
     from checker.raft.builtin.system import RaftSystem
     from checker.raft.builtin.timers import votes_restart_the_timer

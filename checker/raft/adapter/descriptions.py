@@ -17,7 +17,7 @@ from checker.objects.world.network.packets import PACKETS, content_of, describe_
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeState
 from checker.raft.adapter.reading.fields import SERVER_FIELDS
-from checker.raft.adapter.spellings import decoded_values, members_of
+from checker.raft.adapter.reading.spellings import decoded_values, members_of
 from checker.raft.adapter.views import NO_OPS, AdaptedServer
 from checker.raft.logs import describe_terms
 from checker.raft.view import ServerView

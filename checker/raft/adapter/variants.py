@@ -42,8 +42,8 @@ from checker.raft.adapter.ordinary import (
 from checker.raft.adapter.programs import Conventions
 from checker.raft.adapter.reading.fields import ReadFields, has_server_field
 from checker.raft.adapter.reading.reader import Reader
+from checker.raft.adapter.reading.spellings import message_fields
 from checker.raft.adapter.settings import OUTSIDERS, chosen_values
-from checker.raft.adapter.spellings import message_fields
 from checker.raft.adapter.steps import StatedRaft, Stepper
 from checker.raft.deadlines import DEADLINE_SETTINGS, checked_deadlines
 from checker.raft.features import (

@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from checker.objects.memory.namespaces import Namespace
 from checker.objects.runtimes.programs.inspecting import definitions_in
 from checker.raft.adapter.inference.values import is_atom, is_users, is_users_module, literal, parts_of, walk
-from checker.raft.adapter.spellings import plain_name
+from checker.raft.adapter.reading.spellings import plain_name
 
 _RANKS: Final = (
     "propose|submit",

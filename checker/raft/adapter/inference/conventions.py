@@ -16,7 +16,7 @@ from checker.raft.adapter.errors import AdapterError, ServerFailedError, UnreadM
 from checker.raft.adapter.inference.source import AdapterSource
 from checker.raft.adapter.inference.values import hinted_path
 from checker.raft.adapter.programs import LEAST_SERVERS, Conventions, RaftProgram
-from checker.raft.adapter.spellings import message_fields
+from checker.raft.adapter.reading.spellings import message_fields
 
 _UNGUARDED: Final = (
     "Let command= call the code that checks for a leader, or declare that it does not: "

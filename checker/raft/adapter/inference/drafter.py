@@ -67,7 +67,7 @@ from checker.raft.adapter.inference.values import Values, hinted_path, literal, 
 from checker.raft.adapter.inference.watching import MOST_TICKS, UnknownServers
 from checker.raft.adapter.ordinary import blocked_request, is_refusal, refusal_wrappers, watch_result
 from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
-from checker.raft.adapter.spellings import plain_name
+from checker.raft.adapter.reading.spellings import plain_name
 from checker.raft.view import APPEND, REQUEST_VOTE
 
 START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is recognised

@@ -11,7 +11,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.raft.adapter.inference.values import Entries, Named, Values, hinted_path, literal
-from checker.raft.adapter.spellings import plain_name
+from checker.raft.adapter.reading.spellings import plain_name
 
 _ROLES: Final = ("follower", "candidate", "leader")
 _POSITION: Final = re.compile("index|idx|commit|applied|len|size")

@@ -18,7 +18,7 @@ from checker.model.describing.pickled import show_decoded
 from checker.model.step_runner import describe_error
 from checker.raft.adapter.inference.guesses import ServerGuess
 from checker.raft.adapter.inference.values import literal
-from checker.raft.adapter.spellings import canonical_type, message_fields, own_fields, word_of
+from checker.raft.adapter.reading.spellings import canonical_type, message_fields, own_fields, word_of
 from checker.raft.view import APPEND, APPENDED, PRE_VOTE, REQUEST_VOTE, VOTE
 
 _WANTED: Final = {

@@ -20,7 +20,7 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.namespaces import Namespace, parts_of_namespace
 from checker.objects.runtimes.programs.inspecting import running_objects
 from checker.objects.world.network.fields import is_protobuf
-from checker.raft.adapter.spellings import members_of, word_of
+from checker.raft.adapter.reading.spellings import members_of, word_of
 
 _DEEPEST: Final = 7  # attributes on the way to a value
 _MOST_OBJECTS: Final = 300

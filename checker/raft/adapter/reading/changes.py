@@ -12,7 +12,7 @@ from checker.model.forward import LAZY_LOOKUPS
 from checker.objects.memory.messages import pack
 from checker.raft.adapter.commands import equal_after_json
 from checker.raft.adapter.reading.reader import Reader, as_pairs
-from checker.raft.adapter.spellings import word_of
+from checker.raft.adapter.reading.spellings import word_of
 from checker.raft.view import ServerView
 from raftframe import Entry, Log
 

@@ -22,7 +22,7 @@ from checker.raft.adapter.reading.fields import (
     ReturnedFields,
     term_of,
 )
-from checker.raft.adapter.spellings import canonical_type, message_fields, word_of
+from checker.raft.adapter.reading.spellings import canonical_type, message_fields, word_of
 from checker.raft.view import APPENDED, OTHER, PRE_VOTE_RESPONSE, VOTE, MessageView
 
 _MOST_RECENT: Final = 4_096

@@ -24,7 +24,7 @@ from checker.raft.adapter.reading.fields import (
     term_of,
 )
 from checker.raft.adapter.reading.messages import MessageReader
-from checker.raft.adapter.spellings import plain_name, word_of
+from checker.raft.adapter.reading.spellings import plain_name, word_of
 from checker.raft.adapter.views import Confirmation
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, EventView, MessageView, RaftReader, ServerView
 from raftframe import Entry, Log

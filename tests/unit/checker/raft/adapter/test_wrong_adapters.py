@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from checker import AdapterError, Bounds, ObjectSystem, RaftAdapter, check
-from checker.raft.adapter.spellings import canonical_type
+from checker.raft.adapter.reading.spellings import canonical_type
 from examples.small_raft import Server, cluster, server
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner import run_file
