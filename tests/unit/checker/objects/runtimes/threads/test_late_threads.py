@@ -231,6 +231,12 @@ def test_a_scenario_has_the_timer_of_such_a_thread(lines):
     check_scenario(f"scenario: a sale\nsystem: app.py:system\n\nrequest hall\n{lines}\n", beside="app.py")
 
 
+def test_a_saved_run_of_an_event_loop_may_preempt_such_a_thread():
+    app_of(hall(IN_TASK))
+
+    check_scenario("scenario: a sale\nsystem: app.py:system\n\npreempt hall\nrequest hall\n", beside="app.py")
+
+
 def test_a_session_repeats_its_lines_with_threads():
     app_of(hall("def request(self): self.free += 1; self.free > 2 and spawning.spawn(self.sell)"))
     session = ScenarioSession.of_system("app.py:system")
