@@ -78,8 +78,8 @@ def with_saved_run(options: CheckOptions, path: Path) -> CheckOptions:
     """Return the options of the search that has saved *path*, if that file still fails. Else return *options*."""
     from scenarios.commands.check import read_command_line  # it imports this module
 
-    instance = load_to_run(path).instances[0]
-    if not (instance.header.generated and (lines := saved_lines(instance))):
+    instance = next(iter(load_to_run(path).instances), None)  # The caller reports the errors of a file without any.
+    if not (instance and instance.header.generated and (lines := saved_lines(instance))):
         return options
     session = ScenarioSession.open(path)
     session.step(len(lines))

@@ -135,6 +135,14 @@ def test_a_file_has_none_of_the_other_invariants(call):
     assert not outcome(call, "scenario")[0]
 
 
+def test_shrinking_a_file_with_an_error_names_the_error(call):
+    save(call, shop(first=1, second=3), "--bound=sales=3", "--write=saved.scenario")
+    with Path("saved.scenario").open("a") as file:
+        file.write("bogus a\n")
+
+    assert call("check", "saved.scenario", "--shrink-time=1")[0] == 2
+
+
 def test_shrinking_keeps_the_signature(call):
     save(call, shop(first=1, second=3), "--bound=sales=3", "--keep-going", "--write=saved.scenario")
 
