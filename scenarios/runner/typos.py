@@ -30,6 +30,7 @@ from checker.model.describing.spelling import LETTERS, corrections, nearly_equal
 from checker.model.step_runner import NOT_USER_CODE
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
+from scenarios.language.project import is_shipped
 from scenarios.language.vocabulary import CONSTANTS, Vocabulary
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.values import Plain, is_equal, shown
@@ -70,6 +71,8 @@ def misfit(actual: Plain, expected: Plain) -> str | type[Enum] | None:
 
 def typos_in(instance: Instance, cluster: Cluster, misfits: Misfits, folders: Folders) -> Iterator[Typo]:
     """Yield the words of *instance* that can never match. The user's modules must be imported from *folders*."""
+    if is_shipped(instance.path) and instance.header.system_flag:  # It serves many systems, and no user can edit it.
+        return
     known = _KnownWords(instance, cluster, folders)
     for statement in (one for one in tree.walk_all(instance.statements) if isinstance(one, tree.Statement)):
         for node in own_nodes(statement):

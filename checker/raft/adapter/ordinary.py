@@ -89,6 +89,7 @@ def refusal_wrappers(events: Mapping[str, str | None], reply: Callable[..., Any]
     wrappers: dict[str, Wrapper] = dict.fromkeys(_REQUESTS, _run_or_refuse) | {"read": _read_or_refuse}
     if reply:
         wrappers["command"] = wrappers["retry"] = partial(_run_and_confirm, reply)
+        wrappers["read"] = _read_and_answer
     return {events.get(event) or event: wrapper for event, wrapper in wrappers.items()}
 
 
@@ -106,6 +107,14 @@ def _run_and_confirm(reply: Callable[..., Any], node: Node, act: Callable[[], An
             node.mark("the client's call returns a failure")
 
     return _run_or_refuse(node, partial(watch_result, confirm, act))
+
+
+def _read_and_answer(node: Node, act: Callable[[], Any]) -> Any:
+    def answer(_number: int, result: Any) -> None:
+        if isinstance(result, dict) and "read" in result:
+            node.reply(result)
+
+    return _read_or_refuse(node, partial(watch_result, answer, act))
 
 
 def watch_result(on_result: Callable[[int, Any], None], act: Any) -> Any:

@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+import inspect
+import subprocess
+import sys
+from functools import partial
+from pathlib import Path
+
 import pytest
 
+from checker import ObjectSystem, RaftAdapter
 from checker.raft.adapter.builtin import adapt as adapt_built_in
-from examples.small_raft import Server
+from examples import small_raft
+from examples.small_raft import Server, server
 from raftframe import Options
 from scenarios.runner import run_file
 from tests.unit.checker.raft.adapter.unusual_rafts import adapt
@@ -140,3 +149,74 @@ def test_the_line_for_an_order_gives_that_order(run, kind, line):
     ]
 
     assert [(one.verdict, str(one.replayable_events[-1])) for one in results] == [("pass", line)] * 2
+
+
+class AwaitsItsLog(Server):
+    """A client's call returns when its entry is committed. A read is an entry too."""
+
+    async def write(self, command):
+        if self.role != "leader":
+            return False
+        self.propose(command)
+        entry, index = self.log[-1], len(self.log)
+        self.calls[index] = asyncio.get_running_loop().create_future()
+        await self.calls[index]
+        return self.log[index - 1] == entry
+
+    async def read(self, number):
+        earlier = self.writes()
+        return {"read": number, "value": earlier[-1]} if await self.write(["read", number]) else None
+
+    def writes(self):
+        return [None, *(command for _, command in self.log if isinstance(command, int))]
+
+    def receive(self, sender, message):
+        super().receive(sender, message)
+        for index in [index for index in self.calls if index <= self.commit]:
+            self.calls.pop(index).set_result(None)
+
+
+class ReadsItsFirstWrite(AwaitsItsLog):
+    def writes(self):
+        return super().writes()[:2]
+
+
+def with_returned_answers(program):
+    def make(names, name, node):
+        one = program(name, names, node.send)
+        one.calls = {}
+        return one
+
+    def cluster(names):
+        events = {"tick": program.tick, "command": program.write, "read": program.read}
+        return ObjectSystem(names, partial(make, names), program.receive, events=events)
+
+    options = {"features": ["reads"], "reply": lambda _number, result: result is True}
+    return RaftAdapter(cluster, server=server, trial=program is AwaitsItsLog, **options)
+
+
+returning, returning_stale = map(with_returned_answers, (AwaitsItsLog, ReadsItsFirstWrite))
+
+
+@pytest.mark.parametrize(("name", "checks"), [("returning", []), ("returning_stale", ["linearizable"])])
+def test_a_read_may_return_its_answer(run, name, checks):
+    lines = "elect s1\nclient c1 write to s1 => ok\nclient c1 write to s1 => ok\nclient c2 read to s1 as r\nexchange"
+
+    (instance,) = run(f"{lines}\nexpect r is ok", system=f"{__name__}:{name}").instances
+
+    assert [failure.check for failure in instance.failures] == checks
+
+
+def test_only_a_file_of_the_user_is_told_that_a_message_can_never_match(tmp_path):
+    (tmp_path / "own.scenario").write_text("scenario: own\n\nwhen PreVote s2 -> s3 is sent\n  settle\n")
+    parts = map(inspect.getsource, (small_raft, AwaitsItsLog, with_returned_answers))
+    ending = "import asyncio\nfrom functools import partial\nraft = with_returned_answers(AwaitsItsLog)"
+    (tmp_path / "plain.py").write_text("\n".join((*parts, ending)))
+    command = Path(sys.executable).with_name("raftframe"), "run", "--system=plain.py:raft"
+
+    outputs = [
+        subprocess.run([*command, file], cwd=tmp_path, capture_output=True, text=True, check=False).stdout
+        for file in ("portable/reads/late_refusal_within_a_lease", "own.scenario")
+    ]
+
+    assert ["can never match" in output for output in outputs] == [False, True]
