@@ -19,6 +19,35 @@ class KeepsItsTimerOnARejection(small_raft.Server):
         self.ticks = self.ticks if fits else ticks
 
 
+class StartsNoTimerWhenDeposed(small_raft.Server):
+    def tick(self):
+        if self.role == "leader" or self.ticks >= 0:
+            super().tick()
+
+    def receive(self, sender, message):
+        if self.role == "leader" and message["term"] > self.term:
+            self.ticks = -1
+        super().receive(sender, message)
+
+
+class SendsBatches(small_raft.Server):
+    """A follower that refuses entries asks for all that it has not committed."""
+
+    def entries_behind(self, index):
+        return super().entries_behind(index)[:3]
+
+    def tell(self, peer, kind, **fields):
+        is_refusal = kind == "append_reply" and not fields["grant"]
+        super().tell(peer, kind, **fields | ({"index": min(fields["index"], self.commit)} if is_refusal else {}))
+
+
+class CommitsBeyondABatch(SendsBatches):
+    def on_append(self, sender, index, log_term, entries, commit):
+        super().on_append(sender, index, log_term, entries, commit)
+        if index <= len(self.log) and self.term_at(index) == log_term:
+            self.commit = max(self.commit, min(commit, len(self.log)))
+
+
 class TakesCommandsInAnyRole(small_raft.Server):
     def propose(self, command):
         if self.role == "leader":
@@ -163,6 +192,8 @@ _caller, _forwarder = rafts.with_calls(rafts.Caller), rafts.with_forwarding(raft
 
 keeps_its_timer_running = small_raft.raft, rafts.adapt(KeepsItsTimerRunning)
 keeps_its_timer_on_a_rejection = small_raft.raft, rafts.adapt(KeepsItsTimerOnARejection)
+starts_no_timer_when_deposed = small_raft.raft, rafts.adapt(StartsNoTimerWhenDeposed)
+commits_beyond_a_batch = rafts.adapt(SendsBatches), rafts.adapt(CommitsBeyondABatch)
 takes_commands_in_any_role = small_raft.raft, rafts.adapt(TakesCommandsInAnyRole)
 skips_its_last_follower = small_raft.raft, rafts.adapt(SkipsItsLastFollower, trial=False)
 stays_a_candidate_on_a_heartbeat = rafts.adapt(SendsHeartbeats), rafts.adapt(StaysACandidateOnAHeartbeat)

@@ -47,7 +47,8 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "rejecting stale terms": "messages/slow_entries_of_an_earlier_leader replication/stale_leader_is_refused",
     "removing conflicts": "replication/conflicting_entry_is_replaced",
     "a follower's commit index": """
-        commit/heartbeat_commits_no_stale_entry commit/next_leader_commits_no_stale_entry messages/late_commit_index""",
+        commit/heartbeat_commits_no_stale_entry commit/next_leader_commits_no_stale_entry messages/late_commit_index
+        commit/short_batch_commits_no_stale_entry""",
     "applying in order": "commit/entries_committed_together",
     "responses to clients": """
         clients/replaced_command_is_not_confirmed clients/queued_command_meets_a_second_leadership
@@ -60,7 +61,8 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "conceding to a leader": "elections/candidate_concedes",
     "repeated elections": """
         elections/everybody_stands persistence/timer_outlives_a_failed_write elections/heartbeat_restarts_the_timer
-        elections/granted_vote_restarts_the_timer elections/rejected_entries_restart_the_timer""",
+        elections/granted_vote_restarts_the_timer elections/rejected_entries_restart_the_timer
+        elections/deposed_leader_campaigns_again""",
 }
 """The scenarios of the conformance suite for each clause."""
 EXTENSIONS: Final[Mapping[str, str]] = {
