@@ -112,6 +112,8 @@ class Abilities(OptionalMembers):
     """The user's events that happen by themselves soon."""
     _idle_kinds: Callable[[Any], Collection[str]] | None = None
     """Return background events that are impossible at a node in this state."""
+    _has_paused_tasks: Callable[[Any], bool] | None = None
+    """Check whether a program that has printed this state has tasks that wait for the event `resume`."""
     deadlines: Mapping[str, float] | None = None
     """The deadlines of a Raft, in election timeouts."""
     crash_effects: Callable[[], Mapping[str, str]] | None = None

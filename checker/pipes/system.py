@@ -169,7 +169,7 @@ class PipeSystem:
         self._announced = announced = self._connection.announcement
         self.actors = named or announced.nodes
         self.takes_commands, self.is_partial = announced.takes_commands, announced.is_partial
-        self._chooses_losses, self._can_pause = announced.chooses_losses, _RESUME.kind in announced.conditions
+        self._chooses_losses = announced.chooses_losses
         self._runs_other_programs = True
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
@@ -364,8 +364,10 @@ class PipeSystem:
         """Return question(contents) for the contents of *state*. The state of a live node is its contents."""
         return question(state.contents if type(state) is PipeState else state)
 
-    def _has_paused_tasks(self, contents: Any) -> bool:
-        return not self._announced.rules_out(_RESUME, contents)
+    @property
+    def _has_paused_tasks(self) -> Callable[[Any], bool] | None:
+        announced = self._announced
+        return (lambda state: not announced.rules_out(_RESUME, state)) if _RESUME.kind in announced.conditions else None
 
     def describe_message(self, message: Message) -> str:
         """Return the `text` of *message* or of its send, if one has it, or all its fields."""

@@ -37,6 +37,7 @@ WITHHELD = {
         "_test_isolation",
     },
     "the recovery check asks the wrapped system itself": {"_grace_period_s"},
+    "only the adapter of a Raft asks": {"_has_paused_tasks"},
     "only the workload makes commands": {"takes_commands"},
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only the reader of a Raft asks for it": {"_peek"},
