@@ -272,3 +272,18 @@ def test_a_server_that_has_ignored_its_timers_is_not_probed_again(monkeypatch):
     run.nodes.close()
     assert (has_worked, ticks_for_work) == (False, 0)
     assert small_raft.ELECTION_TICKS < len(events) < MOST_TICKS
+
+
+def test_a_server_that_has_ignored_its_timers_still_takes_its_own_event_expire():
+    def cluster(names):
+        events = {"tick": CampaignsOnce.tick, "command": CampaignsOnce.propose}
+        events["expire"] = lambda server: setattr(server, "has_expired", True)
+        return ObjectSystem(
+            names, lambda name, node: CampaignsOnce(name, names, node.send), CampaignsOnce.receive, events=events
+        )
+
+    raft = RaftAdapter(cluster, server=small_raft.server, trial=False)
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
+    silent = raft.step("s1", candidate, Local("timeout")).state
+
+    assert [step.state.has_expired for step in as_steps(raft.step("s1", silent, Local("expire")))] == [True]
