@@ -13,6 +13,7 @@
 
 `system.py` is the entrance. Each layer imports only those below it:
 
+    state_table keeps one state for all histories in which a node is alike
     audit       replays steps in a fresh process, and explains differences
     steps       lets a node handle an event: from any saved state, or live
     servers     runs a real PostgreSQL or Redis as a node

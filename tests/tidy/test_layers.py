@@ -76,6 +76,7 @@ LAYERS_OF_OBJECTS = (
     "servers",
     "steps",
     "audit",
+    "state_table",
     "system",
 )  # the lowest first
 

@@ -76,7 +76,7 @@ class Record:
         self.options: dict[NodeEvent, Taken] = {}
         self.conflicts: dict[NodeEvent, str] = {}
         self.repeated: dict[NodeEvent, History] = {}  # from which each event has given its outcome again
-        self.is_clock_tested = False  # see `ObjectSystem._test_clock`
+        self.is_clock_tested = False  # see `StateTable._test_clock`
         self.fingerprint = b""
         self.description: Any = None  # for traces
         self.alike: set[Record] = set()  # states that differ only in the order of dicts, or in redefined classes
