@@ -2,7 +2,7 @@
 
 Every test has all faults, although not every system claims to survive them. A shrunk run keeps only the faults that
 its failure needs, so its steps tell which ones to name. If shrinking has ended early, only the faults that it has
-tested are named: a user who left out another one would weaken the test, and keep the failure.
+tested get a way out: a user who left out another one would weaken the test, and keep the failure.
 """
 
 from __future__ import annotations
@@ -38,13 +38,42 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     """Yield a line for each fault of *found*. In an exhaustive search, the user has asked for the events."""
     trace, system = found.trace, found.space.system
     budgets = {name: kind.budget for name, kind in kinds_by_name(system).items()}
-    steps = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
-    has_loss = any(name in ("power_failures", "silent_peers") for step in steps for name in _outcomes_of(step))
-    steps = tuple(step for step in steps if found.needs(_event_name(step)))
+    taken = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
+    steps, is_tested = tuple(step for step in taken if found.needs(_event_name(step))), found.needed_events is None
+    if found.too_short_ms:
+        seconds = f"{found.too_short_ms / 1000:g}"
+        ways = f"max_delay_s={seconds} or --max-delay {seconds}"
+        yield f"needs a message or a pause of more than {seconds} s; if none takes so long: {ways}"
+    rows = FAULTS if trace.logs else {**FAULTS, **PLAIN_FAULTS}
+    spendable = {*budgets.values()} - budgets_of(left_out(system))
+    names = _faults_in(found, steps, budgets, is_sampled=is_sampled, has_settings=is_tested)
+    faults = dict.fromkeys(name for name in names if name in rows)
+    for name in faults:
+        harsher = [fault for fault in HARSHER_FAULTS.get(name, ()) if budgets_of([fault]) <= spendable]
+        yield f"needs {rows[name].text}; if you need not survive that: {line_without(system, name, *harsher)}"
+    names = _faults_in(found, taken, budgets, is_sampled=is_sampled, has_settings=True)
+    if untested := dict.fromkeys(name for name in names if name in rows and name not in faults):
+        yield f"may also need these faults, which shrinking has not tested: {', '.join(untested)}"
+    for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults) or not is_tested)):
+        yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
+
+
+def _faults_in(
+    found: Counterexample,
+    steps: Sequence[TraceStep],
+    budgets: dict[str, str | None],
+    *,
+    is_sampled: bool,
+    has_settings: bool,
+) -> list[str]:
+    """Return the faults and budgets of *steps*. If it *has_settings*, the list includes those of the system."""
+    trace, system = found.trace, found.space.system
+    outcomes = {name for step in trace.steps[: trace.faults_end] for name in _outcomes_of(step)}
+    has_loss = not outcomes.isdisjoint(("power_failures", "silent_peers"))
     names = [name for step in steps for name in _outcomes_of(step)]
     if not trace.logs or "power_failures" in left_out(system):  # Elsewhere, a power failure has its own event.
         names = [name for name in names if name != "power_failures"]
-    if is_tested := found.needed_events is None:
+    if has_settings:
         names += _faults_of_system(found, steps)
     if is_sampled:
         names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
@@ -58,18 +87,7 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
         names += [PREEMPTIONS for step in steps if holds_thread(step.name)]  # It has no event `preempt`.
     if abilities_of(system)._max_delay_ms:  # Each timer has its `elapse` then, also without that fault.
         names = [name for name in names if name != "clock"]
-    if found.too_short_ms:
-        seconds = f"{found.too_short_ms / 1000:g}"
-        ways = f"max_delay_s={seconds} or --max-delay {seconds}"
-        yield f"needs a message or a pause of more than {seconds} s; if none takes so long: {ways}"
-    rows = FAULTS if trace.logs else {**FAULTS, **PLAIN_FAULTS}
-    spendable = {*budgets.values()} - budgets_of(left_out(system))
-    faults = dict.fromkeys(name for name in names if name in rows)
-    for name in faults:
-        harsher = [fault for fault in HARSHER_FAULTS.get(name, ()) if budgets_of([fault]) <= spendable]
-        yield f"needs {rows[name].text}; if you need not survive that: {line_without(system, name, *harsher)}"
-    for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults) or not is_tested)):
-        yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
+    return names
 
 
 def _faults_of_system(found: Counterexample, steps: Sequence[TraceStep]) -> Iterator[str]:

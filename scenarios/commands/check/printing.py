@@ -228,11 +228,11 @@ def _print_samples(report: Report) -> None:
     from checker.model.determinism.second_process import SWITCH
 
     if not report.tested_every_step:
-        click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")
+        click.echo("  a sample of the steps ran twice, with equal results; --test-every-step runs all twice")
     if report.not_compared is not None and os.environ.get(SWITCH) != "off":
         print_wrapped(f"  not compared with a process that has another hash seed: {report.not_compared}")
     elif 0 < report.steps_compared < report.distinct_steps:
-        click.echo(f"  {counted(report.steps_compared, 'step')} of these were compared with another process, and equal")
+        click.echo(f"  another process had the same results in {counted(report.steps_compared, 'step')}")
 
 
 def _print_memory(report: Report) -> None:

@@ -101,7 +101,11 @@ def test_a_shrink_that_ends_early_names_only_the_faults_that_it_has_tested(monke
 
     monkeypatch.setattr(Shrinker, last_pass, stop)
 
-    assert named_by(search(ids(Unsynced, ["disk_faults"]))) == named
+    report = search(ids(Unsynced, ["disk_faults"]))
+
+    assert named_by(report) == named
+    untested = re.search(r"may also need these faults, which shrinking has not tested: (\w+(, \w+)*)", text_of(report))
+    assert ("power_failures" in (untested[1] if untested else "")) == ("power_failures" not in named)
 
 
 def test_a_power_failure_that_loses_nothing_counts_as_a_crash():
