@@ -49,9 +49,9 @@ def test_only_events_after_the_first_commit_count(marks, counts):
 
 
 def test_a_raft_passes_with_fewer_than_100_runs_and_the_report_says_what_they_reached(monkeypatch):
-    report = search_until(90, adapted(), monkeypatch)
+    report = search_until(99, adapted(), monkeypatch)
 
-    assert (report.verdict, report.sampling.runs) == ("pass", 90)
+    assert (report.verdict, report.sampling.runs) == ("pass", 99)
     assert f"reached: leader changes {report.sampling.coverage[LEADER_CHANGES]}, " in str(report)
 
 
